@@ -48,18 +48,17 @@
 //! production.
 
 pub mod bugs;
-#[doc(hidden)]
-pub mod commit;
+mod commit;
 pub mod guard;
 pub mod host;
 pub mod identity;
+#[doc(hidden)]
+pub mod internal;
 mod named;
 pub mod receipts;
 pub mod registry;
-#[doc(hidden)]
-pub mod reserve;
+mod reserve;
 mod self_assert;
-#[doc(hidden)]
 pub mod store;
 pub mod streams;
 pub mod units;
@@ -71,7 +70,7 @@ pub use host::observe::RecordName;
 pub(crate) use named::named;
 pub(crate) use self_assert::self_assert;
 #[doc(inline)]
-pub use store::{BatchError, OpenError as StoreOpenError, StoreError};
+pub use store::error::{BatchError, OpenError as StoreOpenError, StoreError};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -39,7 +39,7 @@ impl Counter {
     }
 
     /// The last number handed out or skipped; `None` before the first reservation.
-    pub const fn last_used(&self) -> Option<u64> {
+    pub(crate) const fn last_used(&self) -> Option<u64> {
         self.last_used
     }
 

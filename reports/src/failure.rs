@@ -3,7 +3,6 @@
 //! A command collects a [`Failure`] for each reason why it did not pass. The worst of them decides its
 //! [`Exit`], and [`block`] renders them all for the terminal.
 
-use crate::compat::detail_field;
 use crate::sequence_diagram::SequenceDiagram;
 use crate::text::{LABEL_WIDTH, labelled_list, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
@@ -11,7 +10,7 @@ use std::cmp::Reverse;
 
 /// The result of a command, ordered from best to worst. The maximum of several results is their combined
 /// result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, PartialOrd, Ord, Deserialize)]
 pub enum Exit {
     /// All requested checks ran and passed.
     Passed,
@@ -22,6 +21,7 @@ pub enum Exit {
     /// Nothing was checked.
     NothingChecked,
     /// A limit of time, polls or memory was hit, or the command was interrupted.
+    #[default]
     Incomplete,
     /// An argument or input file is invalid, or an output file could not be written.
     Wrong,
@@ -149,23 +149,18 @@ impl Failure {
     pub const STDERR: &'static str = "stderr";
 
     /// The label of the detail that names the other invariants that the original run violated.
-    #[doc(hidden)]
     pub const ALSO_VIOLATED: &'static str = "also violated";
 
     /// The label of the detail that holds the generated scenario file of a run.
-    #[doc(hidden)]
     pub const SCENARIO_FILE: &'static str = "scenario file";
 
     /// The label of the detail that has a command for each seed that a signal has stopped.
-    #[doc(hidden)]
     pub const RUNNING: &'static str = "was running";
 
     /// The label of the detail that has the option with which a nightly run accepts the failure.
-    #[doc(hidden)]
     pub const IF_INTENDED: &'static str = "if intended";
 
     /// Replaces the verdict of a failure that an older build has too.
-    #[doc(hidden)]
     pub const KNOWN: &'static str = "KNOWN";
 
     /// Creates a failure without details.
@@ -273,6 +268,17 @@ pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
 /// Renders failures that an older build has too.
 pub fn known_block(known: &[Failure], width: usize) -> String {
     known.iter().map(|failure| failure.render_as(Failure::KNOWN, Failure::KNOWN, width)).collect()
+}
+
+/// The JSON field of a failure's detail. A label that was renamed keeps its old field.
+fn detail_field(label: &str) -> String {
+    let released = match label {
+        "minimal case" => "smallest case",
+        "first violated" => "first broke",
+        "also violated" => "also broke",
+        other => other,
+    };
+    released.replace(' ', "_")
 }
 
 #[cfg(test)]

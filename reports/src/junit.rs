@@ -6,8 +6,8 @@
 
 use crate::failure::{Failure, block, exit, known_block};
 use crate::format::reserve_unique_name;
-use crate::page::Additions;
-use crate::report::{Report, RowVerdict, ScenarioFacts};
+use crate::report::Report;
+use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::text::replace_invalid_xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
@@ -29,12 +29,11 @@ struct Group<'r> {
 
 /// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
 /// one for each cause of failure. Each known failure is a skipped case.
-pub(crate) fn junit(report: &Report<'_>, additions: &Additions<'_>) -> String {
-    let known = additions.known;
+pub(crate) fn junit(report: &Report<'_>) -> String {
+    let known = report.known;
     let unfinished = unfinished_command(report);
     let mut taken_names = BTreeSet::new();
-    let (passed, others): (Vec<_>, Vec<_>) =
-        groups(report, additions).into_iter().partition(|group| group.has_passed);
+    let (passed, others): (Vec<_>, Vec<_>) = groups(report).into_iter().partition(|group| group.has_passed);
     let passed = Vec::from_iter(
         passed.iter().map(|group| (reserve_unique_name(&mut taken_names, group.name.to_owned()), group)),
     );
@@ -91,15 +90,15 @@ fn unfinished_command(report: &Report<'_>) -> Option<Failure> {
     is_interim.then(|| Failure::new(report.exit, "the command", description))
 }
 
-fn groups<'r>(report: &Report<'r>, additions: &Additions<'_>) -> Vec<Group<'r>> {
+fn groups<'r>(report: &Report<'r>) -> Vec<Group<'r>> {
     let mut groups = Vec::new();
     for (index, part) in report.parts.iter().enumerate() {
-        let time_ms = additions.part_times.get(index).map_or(0, Duration::as_millis);
+        let time_ms = report.part_times.get(index).map_or(0, Duration::as_millis);
         let has_passed = part.row_verdict() == RowVerdict::PASSED;
         groups.push(Group { class: "groundhog", name: part.what, has_passed, time_ms });
     }
     for (index, scenario) in report.scenarios.iter().enumerate() {
-        let measured = additions.scenario_times.get(index);
+        let measured = report.scenario_times.get(index);
         groups.push(Group {
             class: "groundhog.scenario",
             name: &scenario.totals.scenario,

@@ -19,10 +19,8 @@
 //!     real: started.elapsed(),
 //!     exit: totals.exit(),
 //!     scenarios: &[ScenarioFacts { totals, coverage: Default::default(), not_judged: None }],
-//!     parts: &[],
-//!     failures: &[],
 //!     run: Some((&plan, &outcome)),
-//!     trace: None,
+//!     ..Report::default()
 //! };
 //! assert_eq!(report.exit, Exit::Passed);
 //! assert!(summary(&report).contains(r#""verdict": "PASSED""#));
@@ -48,7 +46,6 @@
 //! is written atomically.
 
 mod compare;
-mod compat;
 mod csv;
 mod curves;
 mod effects;
@@ -56,10 +53,10 @@ mod failure;
 mod folder;
 mod format;
 mod histograms;
+mod history;
+mod input;
 #[doc(hidden)]
-pub mod history;
-#[doc(hidden)]
-pub mod input;
+pub mod internal;
 mod junit;
 mod limits;
 mod messages;
@@ -67,18 +64,17 @@ mod overview;
 mod page;
 mod plot;
 mod report;
-#[doc(hidden)]
-pub mod requirement;
+mod requirement;
+mod scenario_facts;
 mod sections;
 mod sequence_diagram;
-#[doc(hidden)]
-pub mod sizing;
+#[expect(missing_docs, reason = "it is internal")]
+mod sizing;
 mod stages;
 mod summary;
 mod terminal;
 mod text;
-#[doc(hidden)]
-pub mod timeline;
+mod timeline;
 mod totals;
 mod trace;
 mod untested;
@@ -87,33 +83,13 @@ mod write;
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
 pub use failure::{Exit, Failure, block, exit};
 pub use folder::{ReportError, RunFolder};
-pub use report::{CoverageStatus, Part, PointRate, Report, Run, ScenarioFacts};
+pub use report::{Part, Report, Run};
+pub use scenario_facts::{CoverageStatus, PointRate, ScenarioFacts};
 pub use summary::{FORMAT, summary};
 pub use terminal::{TerminalOptions, terminal};
 pub use totals::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals};
 pub use trace::Trace;
 pub use write::write;
-
-// Public for the `groundhog` command.
-#[doc(hidden)]
-pub use {
-    compare::{Side, threshold_names},
-    csv::csv,
-    curves::{CurvePoints, Sizing},
-    failure::{known_block, labelled_details, worst_first},
-    folder::{EARLIER, PLAN, moved, write_files},
-    format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
-    groundhog_sim::latency::{LADDER, Percentile, SAMPLES_ABOVE, percentile},
-    page::{Additions, nights_page, sizing_page},
-    sections::adjusted::adjustment_lines,
-    sequence_diagram::{Mark, Place, SequenceDiagram, Step},
-    summary::summary_with_known,
-    terminal::{terminal_about, terminal_nightly},
-    text::{labelled, one_line, table, wrapped},
-    totals::{cut_id, tested},
-    untested::not_tested,
-    write::{write_comparison, write_nights, write_sizing, write_with},
-};
 
 /// The version of Groundhog.
 const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -2,7 +2,8 @@
 
 use crate::format::counted;
 use crate::totals::Totals;
-use groundhog_sim::protection::{Limit, LimitRefusal};
+use groundhog_sim::internal::protection::LimitRefusal;
+use groundhog_sim::protection::Limit;
 
 /// What a limit has refused.
 #[derive(Clone, Copy)]

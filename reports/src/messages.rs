@@ -2,7 +2,7 @@
 
 use crate::csv;
 use crate::overview::format_period;
-use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord, Stage};
+use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord, Stage};
 use groundhog_sim::units::SimTime;
 
 const COLUMNS: [&str; 12] = [

@@ -5,15 +5,15 @@
 
 use crate::format::{count, counted, duration};
 use crate::limits;
-use crate::report::ScenarioFacts;
+use crate::scenario_facts::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
+use groundhog_sim::internal::metrics::{Counts, Measurements};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
-    BACKLOG, Counts, DEVICE_BACKLOG, Measurements, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY,
-    THROUGHPUT,
+    BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections;
@@ -39,12 +39,12 @@ pub(crate) fn covers_metric(measured: &Measurements<'_>, id: &str, figure: &Figu
 /// because message counts and percentiles would not reveal them. The metric with the id `omitted` is left out.
 pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(String, String)> {
     let mut lines = Vec::new();
-    for (id, total) in totals.metrics().filter(|(id, _)| omitted != Some(*id)) {
+    for (id, total) in totals.figures.iter().filter(|(id, _)| omitted != Some(**id)) {
         let Shape::Spans(spans) = &total.figure.shape else { continue };
         let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else {
             // The note of a metric without periods says why there are none.
             // That of custody stalls is listed among the adjustments.
-            if !total.figure.note.is_empty() && id != CUSTODY_STALLS {
+            if !total.figure.note.is_empty() && *id != CUSTODY_STALLS {
                 lines.push((id.replace('-', " "), total.figure.note.to_owned()));
             }
             continue;

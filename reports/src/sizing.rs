@@ -79,7 +79,6 @@ impl SearchReport {
 }
 
 /// An answer that is a table instead of a search.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct TableReport {
@@ -103,7 +102,6 @@ pub struct TableReport {
 }
 
 /// A quantity over time. Each point is a time in seconds and a value.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct TimeChart {

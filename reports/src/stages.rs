@@ -2,8 +2,8 @@
 
 use crate::format::duration;
 use crate::sizing::Unit;
-use groundhog_sim::metrics::{Measurements, Stage, StageTimes, Throughput, TimeSpent};
-use groundhog_sim::plan::Resource;
+use groundhog_sim::internal::metrics::{Measurements, Stage, StageTimes, Throughput, TimeSpent};
+use groundhog_sim::internal::plan::Resource;
 use std::cmp::Reverse;
 
 /// A stage is named if it took more than the longest one, divided by this.

@@ -4,13 +4,14 @@
 use crate::VERSION;
 use crate::failure::{Exit, Failure};
 use crate::format::hex;
-use crate::report::{Part, PointRate, Report, ScenarioFacts};
+use crate::report::{Part, Report};
+use crate::scenario_facts::{PointRate, ScenarioFacts};
 use crate::totals::Totals;
 use crate::untested;
+use groundhog_sim::internal::plan::swarm::{Levels, PerKind};
+use groundhog_sim::internal::untested::Untested;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Adjustment;
-use groundhog_sim::plan::swarm::{Levels, PerKind};
-use groundhog_sim::untested::Untested;
 use serde::Serialize;
 
 /// The format version of the JSON summary.
@@ -87,12 +88,7 @@ struct ScenarioSummary<'a> {
 
 /// Renders the JSON summary.
 pub fn summary(report: &Report<'_>) -> String {
-    summary_with_known(report, &[])
-}
-
-/// Like [`summary`], with the failures that an older build has too.
-pub fn summary_with_known(report: &Report<'_>, known_failures: &[Failure]) -> String {
-    let Report { command, scenarios, parts, failures, exit, .. } = *report;
+    let Report { command, scenarios, parts, failures, known: known_failures, exit, .. } = *report;
     // The report of a single run has exactly one scenario.
     let body = match report.run {
         Some((plan, outcome)) => SummaryBody::Run {

@@ -10,10 +10,10 @@
 
 use crate::format::count;
 use crate::plot::to_f64;
-use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::metrics::{FailureKind, MessageLog};
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::metrics::{FailureKind, MessageLog};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
@@ -94,7 +94,6 @@ impl Trace {
     pub const MOST_EVENTS: u64 = 200_000;
 
     /// Explains why a run with this number of events has no trace.
-    #[doc(hidden)]
     pub fn why_omitted(events: u64) -> String {
         if events <= Self::MOST_EVENTS {
             return "no trace of this run was recorded".to_owned();
@@ -179,7 +178,6 @@ impl Trace {
     }
 
     /// Adds a counter for each gauge of each node, and one for the messages that are on their way to it.
-    #[doc(hidden)]
     pub fn add_counters(&mut self, log: &MessageLog) {
         if self.events > Self::MOST_EVENTS {
             return;
@@ -226,7 +224,7 @@ impl Trace {
         }
         self.write_faults(outcome);
         self.write_track_names();
-        let fingerprint = crate::hex(&outcome.fingerprint);
+        let fingerprint = crate::format::hex(&outcome.fingerprint);
         let run_details = json!({ "scenario": plan.scenario, "seed": plan.seed, "fingerprint": fingerprint });
         let events = self.text.trim_end_matches(",\n");
         Some(format!(

@@ -5,7 +5,7 @@ use crate::failure::Exit;
 use crate::report::Report;
 use crate::sections::Section;
 use crate::totals::{Totals, tested};
-use groundhog_sim::untested::{Caller, Tested, Untested};
+use groundhog_sim::internal::untested::{Caller, Tested, Untested};
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {
@@ -13,7 +13,7 @@ pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {
 }
 
 fn caller(totals: &Totals) -> Caller {
-    if totals.is_of_fixed_plan() { Caller::Plan } else { Caller::Command }
+    if totals.setup.is_fixed_plan { Caller::Plan } else { Caller::Command }
 }
 
 /// What no seed of any scenario tried. The list is empty unless the report is a pass.

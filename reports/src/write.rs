@@ -11,12 +11,12 @@ use crate::history::{KnownPeriod, NightlyRun};
 use crate::junit::junit;
 use crate::messages::messages_csv;
 use crate::page::{
-    Additions, Attachment, comparison_page, curves_page, history_page, report_page, search_page, table_page,
+    Attachment, comparison_page, curves_page, history_page, report_page, search_page, table_page,
 };
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::{SearchReport, TableReport};
-use crate::summary::summary_with_known;
+use crate::summary::summary;
 use std::path::{Path, PathBuf};
 
 const HTML_REPORT: &str = "report.html";
@@ -28,32 +28,19 @@ const HTML_REPORT: &str = "report.html";
 /// # Errors
 /// If a file cannot be written. No file is left half-written.
 pub fn write(folder: &Path, report: &Report<'_>, is_interim: bool) -> Result<PathBuf, ReportError> {
-    write_with(folder, report, &Additions::default(), is_interim)
-}
-
-/// Like [`write()`], with more content in the HTML report.
-///
-/// # Errors
-/// If a file cannot be written. No file is left half-written.
-pub fn write_with(
-    folder: &Path,
-    report: &Report<'_>,
-    additions: &Additions<'_>,
-    is_interim: bool,
-) -> Result<PathBuf, ReportError> {
     // A long run writes an interim report every second, and can have hundreds of histograms.
     let histograms = if is_interim { Vec::new() } else { histograms(report) };
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
-    let mut attachments = machine_readable_files(report, additions);
-    if let Some((log, _)) = additions.messages {
+    let mut attachments = machine_readable_files(report);
+    if let Some((log, _)) = report.messages {
         let description = "what became of each message, and why";
         attachments.push(Attachment { name: "messages.csv", description, content: messages_csv(log) });
     }
     let mut charts = Charts::default();
     // Rendering the HTML also adds each of its charts to `charts`.
-    let page = report_page(report, additions, &attachments, &mut charts);
+    let page = report_page(report, &attachments, &mut charts);
     let mut files = vec![(HTML_REPORT.to_owned(), page)];
     if !is_interim {
         write_charts(folder, &charts)?;
@@ -64,7 +51,7 @@ pub fn write_with(
 }
 
 /// The files that accompany the HTML report, each with the description that the report gives for it.
-fn machine_readable_files(report: &Report<'_>, additions: &Additions<'_>) -> Vec<Attachment> {
+fn machine_readable_files(report: &Report<'_>) -> Vec<Attachment> {
     let plan = report.run.map(|(plan, _)| plan.to_json());
     let to_hex_lines =
         |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
@@ -76,8 +63,8 @@ fn machine_readable_files(report: &Report<'_>, additions: &Additions<'_>) -> Vec
         (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
         (CHECKPOINTS, checkpoints_note, checkpoints),
         ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
-        (SUMMARY, "all results and metrics as JSON", Some(summary_with_known(report, additions.known))),
-        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report, additions))),
+        (SUMMARY, "all results and metrics as JSON", Some(summary(report))),
+        ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report))),
     ];
     let mut attachments = Vec::new();
     for (name, description, content) in candidates {
@@ -105,7 +92,7 @@ impl TableReport {
     }
 }
 
-/// Writes the [`sizing_page`](crate::sizing_page) as `report.html`, with its chart, and returns its path.
+/// Writes the curves as `report.html`, with its chart, and returns its path.
 /// `repeat` is the command line that repeats the experiment.
 ///
 /// # Errors
@@ -114,7 +101,7 @@ pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<
     write_page(folder, HTML_REPORT, |charts| curves_page(sizing, repeat, charts))
 }
 
-/// Writes the [`nights_page`](crate::nights_page) as `nightly.html`, with its charts and known failures, and returns its path.
+/// Writes the history as `nightly.html`, with its charts and known failures, and returns its path.
 ///
 /// # Errors
 /// [`ReportError`] if a file cannot be written.

@@ -53,7 +53,6 @@
 #[cfg(feature = "builtin")]
 mod builtin;
 mod cli;
-mod compat;
 mod error;
 mod input;
 mod names;
@@ -68,8 +67,7 @@ mod words;
 pub use process::registration::Own;
 pub use runner::sim_test::{SimTest, SimTestError};
 
-use groundhog_sim::external::{allowed_write_warning, outside_server_warning};
-use groundhog_sim::protections;
+use groundhog_sim::internal::external::{allowed_write_warning, outside_server_warning};
 use process::registration::REGISTERED;
 use std::process::ExitCode;
 
@@ -91,11 +89,11 @@ pub fn main_with(own: Own) -> ExitCode {
 /// program (`-- COMMAND`) takes precedence over `own`.
 fn start(own: Option<Own>) -> ExitCode {
     if let Some(own) = cli::exec::registration().or(own) {
-        protections::bring(own.protections.clone());
+        groundhog_sim::internal::protections::bring(own.protections.clone());
         REGISTERED.set(own).expect("main_with is called only once");
     }
     let code = cli::main();
-    groundhog_sim::external::shut_down();
+    groundhog_sim::internal::external::shut_down();
     for warning in outside_server_warning().into_iter().chain(allowed_write_warning()) {
         process::print::text::err(format_args!("warning: {warning}\n"));
     }

@@ -102,7 +102,7 @@ impl Program for Table {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(Rows(plan.config.number("rows"))))
+        Some(Box::new(Rows(plan.config.fields()["rows"].as_u64()?)))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

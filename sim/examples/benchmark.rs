@@ -3,9 +3,9 @@
 //! `valgrind --tool=callgrind target/release/examples/benchmark admissions <nodes> <messages per stream>`
 //! `valgrind --tool=callgrind target/release/examples/benchmark messages <nodes> <messages per node>`
 
+use groundhog_sim::internal::protections::streams::run_transport_alone;
 use groundhog_sim::plan::Crypto;
 use groundhog_sim::protections::streams::benchmark_plans;
-use groundhog_sim::protections::streams::run_transport_alone;
 use groundhog_sim::run::{RunOptions, run};
 
 const DEFAULT_NODES: u32 = 10;
@@ -27,7 +27,11 @@ fn main() {
         }
         Some("messages") => {
             let messages_per_node = argument_or(2, DEFAULT_MESSAGES_PER_NODE);
-            let plan = benchmark_plans::messages(nodes, messages_per_node, MESSAGE_INTERVAL_US);
+            let plan = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
+                nodes,
+                messages_per_node,
+                MESSAGE_INTERVAL_US,
+            );
             run_transport_alone(&plan, RunOptions::default())
         }
         _ => panic!("what to run: admissions or messages"),

@@ -32,7 +32,6 @@ static KEY_CACHE: Mutex<KeyCache> =
     Mutex::new(KeyCache { by_secret: FxHashMap::with_hasher(FxBuildHasher), capacity: MIN_CACHED_KEYS });
 
 /// The key pair whose secret is the hash of `parts`.
-#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
 pub(crate) fn derive_key(parts: &[&[u8]]) -> KeyPair {
     derive_key_of_owner(0, parts)
 }
@@ -81,7 +80,6 @@ pub(crate) struct Account {
 static EXTRA_KEYS: Mutex<FxHashMap<Account, Box<KeyPair>>> =
     Mutex::new(FxHashMap::with_hasher(FxBuildHasher));
 
-#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
 impl Account {
     pub const fn own(node: NodeId) -> Self {
         Self { node, number: 0 }

@@ -11,11 +11,9 @@ pub const CHECKED: &str = "cases-checked";
 pub const SKIPPED: &str = "cases-skipped";
 
 /// The id of the metric that holds the cases that the checks of liveness have skipped, by reason.
-#[doc(hidden)]
 pub const SKIP_REASONS: &str = "skip-reasons";
 
 /// The id of the table of the nodes that never served a route again. It has a column for each reason.
-#[doc(hidden)]
 pub const UNSERVED: &str = "unserved";
 
 /// The cases that an invariant met in one run. A case is one thing that the invariant applies to, such as a refusal.
@@ -44,8 +42,7 @@ impl CaseCounts {
 
 /// Builds the metrics [`CHECKED`] and [`SKIPPED`] from counts by invariant id. The caller leaves out
 /// invariants that do not count their cases.
-#[doc(hidden)]
-pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure); 2] {
+pub(crate) fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure); 2] {
     let figure = |title, select_count: fn(&CaseCounts) -> u64| {
         let by_invariant = counts.iter().map(|(invariant, cases)| (*invariant, select_count(cases)));
         Figure::new(title, "cases", Shape::Counts(by_invariant.collect()))

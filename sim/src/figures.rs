@@ -103,8 +103,8 @@ pub enum Cell {
 }
 
 /// The content of a [`Cell`], with a maximum as a kind of its own. It is as exhaustive as a cell.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum CellValue {
     Count(u64),
     Maximum(u64),
@@ -159,7 +159,6 @@ impl LimitUse {
 }
 
 /// A named value that differs between two outcomes.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     /// The value's name.
@@ -171,7 +170,6 @@ pub struct Difference {
 }
 
 /// Finds the first value that differs between two sets of named values. Names in `left` are searched first.
-#[doc(hidden)]
 pub fn first_difference(
     left: &BTreeMap<String, String>,
     right: &BTreeMap<String, String>,
@@ -217,6 +215,27 @@ impl Cell {
             Self::Count(number)
             | Self::Limit(LimitUse { most: number, .. })
             | Self::Longest { ns: number } => number,
+        }
+    }
+}
+
+/// A maximum is stored as the use of a limit of 0. When seeds are combined, the highest use of equal limits is kept.
+const NO_LIMIT: u64 = 0;
+
+impl Cell {
+    /// A cell that keeps the largest number when runs are combined.
+    pub(crate) const fn maximum(most: u64) -> Self {
+        Self::Limit(LimitUse { most, limit: NO_LIMIT })
+    }
+
+    /// What the cell holds.
+    #[doc(hidden)]
+    pub const fn value(self) -> CellValue {
+        match self {
+            Self::Count(count) => CellValue::Count(count),
+            Self::Limit(LimitUse { most, limit: NO_LIMIT }) => CellValue::Maximum(most),
+            Self::Limit(used) => CellValue::Limit(used),
+            Self::Longest { ns } => CellValue::LongestNs(ns),
         }
     }
 }

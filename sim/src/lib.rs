@@ -65,21 +65,30 @@
 //! `streams`, `guard`, `registry` and `receipts` enable the built-in [`protections`] and are on by default. Your own
 //! protection needs none of them. `external` supports programs that run in a separate process.
 
-#[doc(hidden)]
-pub mod accounts;
+// The protections share helpers, of which a build without some of them uses only a part. The build with all of them
+// finds what is dead.
+#![cfg_attr(
+    not(all(
+        feature = "streams",
+        feature = "guard",
+        feature = "registry",
+        feature = "receipts",
+        feature = "external"
+    )),
+    allow(dead_code, unused_imports, unfulfilled_lint_expectations)
+)]
+
+mod accounts;
 pub mod cases;
-mod compat;
-#[doc(hidden)]
-pub mod executor;
-#[doc(hidden)]
-pub mod explore;
+mod executor;
+mod explore;
 #[cfg(feature = "external")]
-#[doc(hidden)]
-pub mod external;
+mod external;
 pub mod figures;
-pub mod invariants;
 #[doc(hidden)]
-pub mod latency;
+pub mod internal;
+pub mod invariants;
+mod latency;
 pub mod ledger;
 pub mod metrics;
 pub mod outcome;
@@ -87,16 +96,12 @@ pub mod plan;
 pub mod program;
 pub mod protection;
 pub mod protections;
-#[doc(hidden)]
-pub mod quantity;
-#[doc(hidden)]
-pub mod random;
+#[expect(missing_docs, reason = "it is internal")]
+mod quantity;
+mod random;
 pub mod run;
 mod sorted;
 pub mod units;
-#[doc(hidden)]
-pub mod untested;
-#[doc(hidden)]
-pub mod words;
-#[doc(hidden)]
-pub mod world;
+mod untested;
+mod words;
+mod world;

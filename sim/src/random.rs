@@ -157,7 +157,7 @@ impl RandomValue {
 
     /// Returns true with a probability of `per_mille` in 1,000: never at 0, and always at 1,000 or more.
     #[inline]
-    pub const fn chance_per_mille(self, per_mille: u16) -> bool {
+    pub(crate) const fn chance_per_mille(self, per_mille: u16) -> bool {
         self.below(1_000) < per_mille as u64
     }
 }

@@ -12,22 +12,17 @@ use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError};
 use crate::units::{NodeId, SimTime};
 use crate::world::history_tracker::{HistoryRequest, Moments};
-#[doc(hidden)]
-pub use crate::world::liveness::experiment::plan_without_excuses;
 use crate::world::liveness::{Excused, experiment::Experiment, saboteur::Saboteur};
+pub(crate) use crate::world::node_copy::DiskCopy;
 use crate::world::node_copy::NodeCopier;
-#[doc(hidden)]
-pub use crate::world::node_copy::{DiskCopy, Memory};
 use crate::world::nondeterminism::InjectedNondeterminism;
-#[doc(hidden)]
-pub use crate::world::nondeterminism::Nondeterminism;
-pub use crate::world::options::{POLL_BUDGET, RunOptions};
+pub use crate::world::options::RunOptions;
 use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
 #[cfg(feature = "external")]
 use crate::world::run_state::Part;
 use crate::world::{Shared, World};
-use groundhog_engine::identity::tally::{TALLY, Tally};
+use groundhog_engine::internal::identity::tally::{TALLY, Tally};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -52,7 +47,6 @@ pub enum RunError {
 }
 
 /// An outcome, and the crash points that a [`Probe`] collected for a crash sweep.
-#[doc(hidden)]
 pub type ProbedRun = Result<(Outcome, Probed), RunError>;
 
 /// Runs a plan to its end.
@@ -65,27 +59,17 @@ pub fn run(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
 
 /// Like [`run`], and also passes the `tracing` events of node code to the ledger's sink. The outcome is the
 /// same.
-///
-/// # Errors
-/// [`RunError`].
 pub fn run_with_logs(plan: &Plan, options: RunOptions) -> Result<Outcome, RunError> {
     run_with(plan, options, Inquiry::Nothing, Logs::Captured).map(|finished| finished.outcome)
 }
 
 /// Like [`run_with_logs`], and also returns one explanation for each violation, in the same order.
-///
-/// # Errors
-/// [`RunError`].
 pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<Explanation>), RunError> {
     run_with(plan, options, Inquiry::Nothing, Logs::Captured)
         .map(|finished| (finished.outcome, finished.explanations))
 }
 
 /// Like [`run_explained`], and also returns the record of each message.
-///
-/// # Errors
-/// [`RunError`].
-#[doc(hidden)]
 pub fn run_recorded(
     plan: &Plan,
     options: RunOptions,
@@ -100,10 +84,6 @@ pub fn run_recorded(
 ///
 /// The outcome of such a run has no [`Cut`], but its measurements say when it ended. It has the
 /// violations so far, but the checks for the end of a run are skipped.
-///
-/// # Errors
-/// [`RunError`].
-#[doc(hidden)]
 pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Result<Outcome, RunError> {
     let mut outcome = run_with(plan, options, Inquiry::Losses(tolerance), Logs::Ignored)?.outcome;
     if outcome.measurements().ended_early_after_us.is_some() {
@@ -166,20 +146,12 @@ enum Logs {
 }
 
 /// Like [`run`], and also collects the crash points that `probe` selects. The outcome is the same.
-///
-/// # Errors
-/// See [`RunError`].
-#[doc(hidden)]
 pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
     let finished = run_with(plan, options, Inquiry::CrashPoints(probe), Logs::Ignored)?;
     Ok((finished.outcome, finished.probed))
 }
 
 /// Like [`run`], and also returns the disk and the tables of `node` as they were just before a time.
-///
-/// # Errors
-/// See [`RunError`].
-#[doc(hidden)]
 pub fn run_copying_disk(
     plan: &Plan,
     options: RunOptions,
@@ -202,10 +174,6 @@ pub(crate) fn run_history(
 
 /// Runs a plan, and then again with a node that stops serving, which only the checks of liveness judge. Returns what
 /// that saboteur did and the second outcome, or `None` if no node has served after the faults.
-///
-/// # Errors
-/// [`RunError`].
-#[doc(hidden)]
 pub fn run_sabotaged(plan: &Plan, options: &RunOptions) -> Result<Option<(String, Outcome)>, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
@@ -242,8 +210,8 @@ fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> R
         first.explanations.extend(check(&plan, &liveness_options.stop, &mut first.outcome));
     }
     let unseen = std::mem::take(&mut first.unseen_recoveries);
-    if plan.ending().probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
-        if !plan.ending().needs_probes {
+    if plan.ending.probes_recovery && first.outcome.has_passed() && !is_sweep && !unseen.is_empty() {
+        if !plan.ending.needs_probes {
             let polls =
                 SPARE_PROBE_POLLS.saturating_add(first.outcome.events.saturating_mul(POLLS_PER_EVENT));
             probe_options.poll_budget = probe_options.poll_budget.min(polls);
@@ -321,7 +289,7 @@ fn simulate(
     logs: Logs,
 ) -> Result<FinishedRun, RunError> {
     // All nodes run on this thread, so they can share the results of repeated cryptographic work.
-    groundhog_engine::identity::memo::enable_on_this_thread();
+    groundhog_engine::internal::identity::memo::enable_on_this_thread();
     #[cfg(feature = "external")]
     let state = crate::world::run_state::RunState::default();
     let runtime = Runtime::new(plan.schedule_seed);

@@ -116,10 +116,52 @@ pub const REPLAYED: u32 = u32::MAX;
 pub(crate) const FETCHED: u32 = REPLAYED - 1;
 
 /// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.
-#[doc(hidden)]
 pub const EPOCH_MS: u64 = 1_767_225_600_000;
 
 /// The most that a clock can run fast or slow, in parts per million. It limits the sum of the clock's planned
 /// drift and its drift faults.
-#[doc(hidden)]
-pub const MAX_DRIFT_PPM: i64 = 500_000;
+pub(crate) const MAX_DRIFT_PPM: i64 = 500_000;
+
+// Events encode only the ordinal of a message, so each kind has its own range of them.
+const FIRST_PROBE: u32 = 1 << 31;
+const FIRST_RETRY: u32 = 3_000_000_000;
+
+impl MessageKind {
+    const fn first_ordinal(self) -> u32 {
+        match self {
+            Self::Workload => 0,
+            Self::Probe => FIRST_PROBE,
+            Self::Retry => FIRST_RETRY,
+        }
+    }
+}
+
+impl MessageId {
+    /// The message of this kind and index that repeats the action of `self`.
+    pub(crate) const fn repeated_as(self, kind: MessageKind, index: usize) -> Self {
+        Self { ordinal: kind.first_ordinal() + index as u32, ..self }
+    }
+
+    pub(crate) const fn kind(self) -> MessageKind {
+        match self.ordinal {
+            ..FIRST_PROBE => MessageKind::Workload,
+            FIRST_PROBE..FIRST_RETRY => MessageKind::Probe,
+            FIRST_RETRY.. => MessageKind::Retry,
+        }
+    }
+
+    /// The index that [`Self::repeated_as`] was given.
+    pub(crate) const fn index(self) -> usize {
+        (self.ordinal - self.kind().first_ordinal()) as usize
+    }
+
+    pub(crate) const fn is_probe(self) -> bool {
+        matches!(self.kind(), MessageKind::Probe)
+    }
+
+    /// Whether it was sent after the work of its run, to check that its route is served.
+    #[doc(hidden)]
+    pub const fn is_retry(self) -> bool {
+        matches!(self.kind(), MessageKind::Retry)
+    }
+}

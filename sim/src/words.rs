@@ -14,7 +14,6 @@ pub fn counted(number: u64, singular: &str) -> String {
 }
 
 /// The name of a kind of fault in a sentence or a table: `clock step` for `clock-step`.
-#[doc(hidden)]
 pub fn fault_name(id: &str) -> String {
     // That id is also the action of a script, and says nothing of what goes wrong.
     if id == "mail-taking" { "untaken mail".to_owned() } else { id.replace('-', " ") }
@@ -65,7 +64,6 @@ pub fn apart(count: u32, every_us: u64) -> String {
 
 /// Formats a value that has no wording of its own, such as `Some(Usage { open_files: 2 })`, without Rust's
 /// syntax: `usage (open files 2)`.
-#[cfg_attr(not(feature = "streams"), allow(dead_code))]
 pub(crate) fn plain(value: &dyn std::fmt::Debug) -> String {
     let mut text = String::new();
     // For each open parenthesis, whether it is kept.

@@ -10,7 +10,8 @@ mod support;
 mod resident;
 
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{Death, FaultKind, Plan};
+use groundhog_sim::internal::plan::{Death, FaultKind};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use resident::resident_kib;

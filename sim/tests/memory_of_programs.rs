@@ -53,6 +53,8 @@ fn memory_does_not_grow_with_the_number_of_runs() {
             disk: vec![(DiskProfile::Strict, 1)],
             draws: draws.map(|(key, value)| (key, Draw::Fixed(value))).into(),
             seeds_per_thousand: 1_000,
+            script: Default::default(),
+            log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),
         };

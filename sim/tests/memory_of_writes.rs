@@ -2,8 +2,8 @@
 //! process.
 
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
+use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
-use groundhog_sim::world::disk::{Disk, DiskConfig};
 
 #[path = "all/support/resident.rs"]
 mod resident;

@@ -7,8 +7,9 @@
 mod support;
 
 use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::plan::{Death, FaultKind};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Death, FaultKind, Plan};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use std::io::Write;

@@ -89,21 +89,18 @@ pub trait State: Send + 'static {
 
     /// How many more records the fullest table can hold. The store keeps the files of failed batches within this
     /// number, because an open would restore them.
-    #[doc(hidden)]
     fn room(&self) -> usize {
         usize::MAX
     }
 
     /// Covers every message that the tables have forgotten. The store makes it durable before each batch, and a
     /// failed batch does not lower it.
-    #[doc(hidden)]
     fn watermark(&self) -> Watermark {
         Watermark::default()
     }
 
     /// The records that protect nothing any more, whether or not the `pending` effects are undone. If the disk is full,
     /// the store deletes their files at once, so no later acceptance may rely on one without writing it again.
-    #[doc(hidden)]
     fn give_up_expired(&mut self, _host: &Host, _pending: &[&Self::Undo]) -> Expired {
         Expired::default()
     }
@@ -172,7 +169,7 @@ impl<'a, S: State> Staging<'a, S> {
 
     /// Stages a memory-only change that is never written. `undo` reverts it if the batch that the result
     /// waits for fails.
-    pub fn stage_unwritten(&mut self, undo: S::Undo) {
+    pub(crate) fn stage_unwritten(&mut self, undo: S::Undo) {
         if self.staged.is_empty() {
             self.memory_only_undo.push(undo);
         } else {
@@ -311,7 +308,7 @@ impl<S: State> GroupCommit<S> {
     /// # Errors
     /// [`Unscheduled`] when the machine is going down, or an earlier transition panicked: nothing was
     /// applied.
-    pub fn transact<T>(
+    pub(crate) fn transact<T>(
         &self,
         run: impl FnOnce(&mut S, &mut Staging<'_, S>) -> T,
     ) -> Result<Ticket<T>, Unscheduled> {

@@ -92,7 +92,6 @@ impl Score {
 }
 
 /// The scores of the peers that have committed a violation.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Conduct {
     /// Each score as of the peer's latest violation.

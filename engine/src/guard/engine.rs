@@ -47,6 +47,10 @@ pub struct GuardConfig {
     pub crypto: Crypto,
     /// Limits on message age, peer age and the number of peers.
     pub limits: Limits,
+    /// The number of idle peers whose regime is kept.
+    pub max_dormant_peers: usize,
+    /// Sequence numbers that one write reserves, and that one crash may skip.
+    pub lease_length: NonZeroU64,
     /// The version that records are written with. Keep the default, except to simulate another release.
     pub semantics: u32,
     /// The enabled injected bugs.
@@ -61,6 +65,8 @@ impl GuardConfig {
             account,
             crypto: Crypto::Ed25519,
             limits: Limits::DEFAULT,
+            max_dormant_peers: MAX_DORMANT_PEERS,
+            lease_length: SEQUENCE_LEASE,
             semantics: SEMANTICS,
             bugs: Bugs::NONE,
         }
@@ -110,7 +116,6 @@ pub struct Guard {
     commit: GroupCommit<Peers>,
     /// The highest of this node's sequences that a durable lease is known to cover.
     durable_lease_end: Arc<AtomicU64>,
-    lease_length: NonZeroU64,
     /// The path of the lease, if the open could not read it.
     unread_lease_path: Option<DiskPath>,
     counters: Arc<Mutex<Counters>>,
@@ -127,21 +132,7 @@ impl Guard {
     /// # Errors
     /// See [`OpenError`]. The call can be retried.
     pub async fn open(host: &Host, root: DiskPath, config: GuardConfig) -> Result<Self, OpenError> {
-        Self::open_with_dormant_limit(host, root, config, MAX_DORMANT_PEERS).await
-    }
-
-    /// Like [`open`](Self::open), but keeps the regimes of `max_dormant` idle peers instead of
-    /// [`MAX_DORMANT_PEERS`].
-    ///
-    /// # Errors
-    /// See [`OpenError`]. The call can be retried.
-    pub async fn open_with_dormant_limit(
-        host: &Host,
-        root: DiskPath,
-        config: GuardConfig,
-        max_dormant: usize,
-    ) -> Result<Self, OpenError> {
-        Self::open_store(host, root, config, max_dormant, None).await
+        Self::open_store(host, root, config, None).await
     }
 
     /// Like [`open`](Self::open), but keeps all peers in one journal, so that a commit takes one write and one
@@ -157,7 +148,7 @@ impl Guard {
         config: GuardConfig,
         options: JournalOptions,
     ) -> Result<Self, OpenError> {
-        Self::open_store(host, root, config, options.max_dormant_peers, Some(options)).await
+        Self::open_store(host, root, config, Some(options)).await
     }
 
     /// Opens a journal if there are options for one, and otherwise a store of files.
@@ -165,7 +156,6 @@ impl Guard {
         host: &Host,
         root: DiskPath,
         config: GuardConfig,
-        max_dormant: usize,
         journal: Option<JournalOptions>,
     ) -> BoxFuture<'_, Result<Self, OpenError>> {
         Box::pin(async move {
@@ -186,7 +176,7 @@ impl Guard {
             let OpenStore { store, scan, is_incomplete } =
                 opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
 
-            let mut peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
+            let mut peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan);
             if is_incomplete {
                 peers.quarantine_all();
                 tracing::error!(
@@ -218,19 +208,12 @@ impl Guard {
                 config,
                 commit,
                 durable_lease_end,
-                lease_length: SEQUENCE_LEASE,
                 unread_lease_path: lease::unread_path(&root, &scan),
                 counters: Arc::default(),
                 conduct: Arc::default(),
                 serial_lock: Arc::default(),
             })
         })
-    }
-
-    /// Sets how many sequence numbers one write reserves. The default is [`SEQUENCE_LEASE`].
-    #[must_use]
-    pub fn with_lease_length(self, lease_length: NonZeroU64) -> Self {
-        Self { lease_length, ..self }
     }
 
     /// Checks an envelope's signature, age and sequence number, in that order, and returns once acceptance is
@@ -317,7 +300,7 @@ impl Guard {
             if let Some(lease) = reread_lease {
                 peers.resume_lease(lease, count)?;
             }
-            peers.reserve(count, self.lease_length, durable_lease_end, staging)
+            peers.reserve(count, self.config.lease_length, durable_lease_end, staging)
         });
         let ticket = ticket.map_err(|_| CommitError::Unscheduled)?;
         // The outer error is a failed commit, and the inner one a refused reservation.

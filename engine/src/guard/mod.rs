@@ -4,29 +4,23 @@
 //! accepted from each peer before the message is acted on. After a restart it refuses numbers up to that
 //! mark.
 
-#[doc(hidden)]
-pub mod bugs;
+pub(crate) mod bugs;
 pub mod conduct;
 mod counters;
 mod engine;
 pub mod envelope;
 mod error;
-#[doc(hidden)]
-pub mod events;
-#[doc(hidden)]
-pub mod inspect;
+pub(crate) mod events;
+pub(crate) mod inspect;
 mod lease;
 pub mod limits;
 mod peer;
 mod peers;
-#[doc(hidden)]
-pub mod recent;
-#[doc(hidden)]
-pub mod record;
+pub(crate) mod recent;
+pub(crate) mod record;
 pub mod regime;
 mod restore;
-#[doc(hidden)]
-pub mod snapshot;
+pub(crate) mod snapshot;
 mod storage;
 mod table;
 pub mod window;

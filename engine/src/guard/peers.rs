@@ -67,7 +67,7 @@ pub(super) struct Peers {
 
 impl Peers {
     /// Restores the state from a scan of the store.
-    pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan, max_dormant: usize) -> Self {
+    pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan) -> Self {
         let lease_name = record_name(OWN_KEY);
         let now = host.monotonic_now();
         let mut peers = BTreeMap::new();
@@ -75,7 +75,7 @@ impl Peers {
             let peer = restore_peer(host, &config, name, records, now);
             peers.insert(name, Box::new(peer));
         }
-        let peers = PeerTable::restored(peers, max_dormant);
+        let peers = PeerTable::restored(peers, config.max_dormant_peers);
         let own_counter = restore_own_counter(&config, scan, lease_name);
         let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
         Self {

@@ -29,7 +29,6 @@ pub const ROTATION: u32 = 8_000;
 type BitIndexes = [u32; HASHES];
 
 /// Derives the indexes by double hashing: index `i` is `first + i * step`, modulo the size of the filter.
-#[doc(hidden)]
 pub fn bit_indexes(sequence: Sequence) -> BitIndexes {
     let digest = sha256(&[&sequence.0.to_be_bytes()]);
     let u64_at =

@@ -47,7 +47,6 @@ pub fn filed_for(storage_key: &str) -> Option<Did> {
 
 /// The decoded value of a peer's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Row {
     /// The highest accepted sequence, and the kind of counter that it came from. The accepted messages have
     /// timestamps before `stamped_before`, which is 0 if there are none, and in records up to release 0.1.13.

@@ -5,7 +5,6 @@
 
 use super::limits::Limits;
 use super::record::journal_schema;
-use super::table::MAX_DORMANT_PEERS;
 use crate::bugs::Bugs;
 use crate::host::Host;
 use crate::host::disk::DiskPath;
@@ -20,13 +19,11 @@ pub struct JournalOptions {
     /// The least room that a compaction leaves for commits, 256 KiB by default. More room makes compactions
     /// rarer, and the file longer. A large commit that compacts leaves up to 16 times as much.
     pub spare_bytes: u32,
-    /// The number of idle peers whose regime is kept, [`MAX_DORMANT_PEERS`] by default.
-    pub max_dormant_peers: usize,
 }
 
 impl Default for JournalOptions {
     fn default() -> Self {
-        Self { spare_bytes: SPARE_BYTES, max_dormant_peers: MAX_DORMANT_PEERS }
+        Self { spare_bytes: SPARE_BYTES }
     }
 }
 

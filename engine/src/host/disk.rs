@@ -1,6 +1,6 @@
 //! Paths, handles and errors for the disk operations of [`Host`](super::Host).
 
-pub use super::file::{FileRequest, OpenOptions};
+pub use super::file::OpenOptions;
 
 use bytes::Bytes;
 use std::borrow::Borrow;
@@ -119,8 +119,7 @@ pub struct DirectoryEntry {
 
 crate::named! {
     /// A disk operation. The string after each variant is its `id()`, which names it in error messages.
-    /// `FileRequest` has the further operations that update a file in place.
-    #[doc(hidden)]
+    #[expect(missing_docs, reason = "each is documented at the method of `Host` that issues it")]
     #[derive(Clone, Debug)]
     pub enum DiskRequest {
         Create { path: DiskPath } = "create",
@@ -136,6 +135,11 @@ crate::named! {
         FlushDirectory { path: DiskPath } = "flush directory",
         LockDirectory { path: DiskPath } = "lock directory",
         RemoveDirectory { path: DiskPath } = "remove directory",
+        OpenWith { path: DiskPath, options: OpenOptions } = "open",
+        Append { file: FileHandle, bytes: Bytes } = "write",
+        ReadAt { file: FileHandle, offset: u64, length: usize } = "read",
+        SetLen { file: FileHandle, length: u64 } = "resize",
+        FlushData { file: FileHandle } = "flush",
     }
 }
 
@@ -144,11 +148,17 @@ impl DiskRequest {
     /// does not know the handle, the result is the root.
     pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
-            Self::Write { file, .. } | Self::Flush { file } | Self::Read { file } | Self::Length { file } => {
-                path_of_handle(*file).unwrap_or_else(DiskPath::root)
-            }
+            Self::Write { file, .. }
+            | Self::Flush { file }
+            | Self::Read { file }
+            | Self::Length { file }
+            | Self::Append { file, .. }
+            | Self::ReadAt { file, .. }
+            | Self::SetLen { file, .. }
+            | Self::FlushData { file } => path_of_handle(*file).unwrap_or_else(DiskPath::root),
             Self::Create { path }
             | Self::Open { path }
+            | Self::OpenWith { path, .. }
             | Self::Rename { from: path, .. }
             | Self::Remove { path }
             | Self::CreateDirectory { path }
@@ -161,7 +171,6 @@ impl DiskRequest {
 }
 
 /// The result of a successful disk operation.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskAnswer {
     /// Success, with no value.

@@ -1,7 +1,7 @@
 //! Operations that update a file in place, as databases and logs do.
 
 use super::Host;
-use super::disk::{DiskAnswer, DiskError, DiskPath, FileHandle};
+use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
 use bytes::Bytes;
 
 /// Flags for [`Host::open_with`]. The file is always opened for both reading and writing.
@@ -52,42 +52,13 @@ impl OpenOptions {
     }
 }
 
-crate::named! {
-    /// A request for [`Machine::file_operation`](super::Machine::file_operation). The string after each
-    /// variant is its `id()`, which names the operation in error messages.
-    #[derive(Clone, Debug)]
-    #[non_exhaustive]
-    #[expect(missing_docs, reason = "each is documented at the method of `Host` that issues it")]
-    pub enum FileRequest {
-        OpenWith { path: DiskPath, options: OpenOptions } = "open",
-        Append { file: FileHandle, bytes: Bytes } = "write",
-        ReadAt { file: FileHandle, offset: u64, length: usize } = "read",
-        SetLen { file: FileHandle, length: u64 } = "resize",
-        FlushData { file: FileHandle } = "flush",
-    }
-}
-
-impl FileRequest {
-    /// The path of the target. `path_of_handle` returns the path under which a handle was opened. If it
-    /// does not know the handle, the result is the root directory.
-    pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
-        match self {
-            Self::OpenWith { path, .. } => path.clone(),
-            Self::Append { file, .. }
-            | Self::ReadAt { file, .. }
-            | Self::SetLen { file, .. }
-            | Self::FlushData { file } => path_of_handle(*file).unwrap_or_else(DiskPath::root),
-        }
-    }
-}
-
 impl Host {
     /// Opens a file for reading and writing.
     ///
     /// # Errors
     /// `NotFound` or `AlreadyExists`, depending on the options, or any other [`DiskError`].
     pub async fn open_with(&self, path: &DiskPath, options: OpenOptions) -> Result<FileHandle, DiskError> {
-        match self.file_operation(FileRequest::OpenWith { path: path.clone(), options }).await? {
+        match self.disk(DiskRequest::OpenWith { path: path.clone(), options }).await? {
             DiskAnswer::File(file) => Ok(file),
             other => unreachable!("open was answered with {other:?}"),
         }
@@ -99,18 +70,15 @@ impl Host {
     /// # Errors
     /// Any [`DiskError`]. A prefix may have been written.
     pub async fn append(&self, file: FileHandle, bytes: Bytes) -> Result<u64, DiskError> {
-        match self.file_operation(FileRequest::Append { file, bytes }).await? {
+        match self.disk(DiskRequest::Append { file, bytes }).await? {
             DiskAnswer::Length(length) => Ok(length),
             other => unreachable!("append was answered with {other:?}"),
         }
     }
 
     /// Reads `length` bytes at `offset`. The result is shorter only if the file ends first.
-    ///
-    /// # Errors
-    /// Any [`DiskError`].
     pub async fn read_at(&self, file: FileHandle, offset: u64, length: usize) -> Result<Bytes, DiskError> {
-        match self.file_operation(FileRequest::ReadAt { file, offset, length }).await? {
+        match self.disk(DiskRequest::ReadAt { file, offset, length }).await? {
             DiskAnswer::Bytes(bytes) => Ok(bytes),
             other => unreachable!("read was answered with {other:?}"),
         }
@@ -118,11 +86,8 @@ impl Host {
 
     /// Truncates the file, or extends it with zeros. The new length needs a flush, even with
     /// [`OpenOptions::dsync()`].
-    ///
-    /// # Errors
-    /// Any [`DiskError`].
     pub async fn set_len(&self, file: FileHandle, length: u64) -> Result<(), DiskError> {
-        self.file_operation(FileRequest::SetLen { file, length }).await.map(drop)
+        self.disk(DiskRequest::SetLen { file, length }).await.map(drop)
     }
 
     /// Makes the file's content and length durable, but no other metadata (fdatasync).
@@ -131,6 +96,6 @@ impl Host {
     /// Any [`DiskError`]. A failed flush can mark the dirty pages clean without writing them. A retry then
     /// succeeds although the data is not durable, so the data must be written again.
     pub async fn flush_data(&self, file: FileHandle) -> Result<(), DiskError> {
-        self.file_operation(FileRequest::FlushData { file }).await.map(drop)
+        self.disk(DiskRequest::FlushData { file }).await.map(drop)
     }
 }

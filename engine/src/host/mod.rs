@@ -5,11 +5,9 @@
 
 pub mod disk;
 mod file;
-#[doc(hidden)]
 pub mod memory;
 #[cfg(unix)]
 pub mod native;
-#[doc(hidden)]
 pub mod observe;
 pub(crate) mod owned;
 mod sequences;
@@ -17,9 +15,7 @@ mod sequences;
 pub(crate) mod test_machine;
 
 use crate::units::{MonotonicNs, WallMs};
-use disk::{
-    DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest,
-};
+use disk::{DirectoryEntry, DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
 use futures_util::future::BoxFuture;
 use observe::{CommitEvent, Reported};
 use std::num::NonZeroUsize;
@@ -61,17 +57,6 @@ pub trait Machine: Send + Sync + 'static {
     /// Performs a raw disk request. Prefer the typed methods of [`Host`]. They panic if the kind of answer
     /// does not fit the request. If the future is dropped, the machine closes any handle that the request opens.
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
-    /// Performs an operation that updates or reads part of a file. A machine that is used only with whole
-    /// files need not implement it: the default implementation refuses every request.
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        Box::pin(std::future::ready(Err(DiskError {
-            kind: DiskErrorKind::PermissionDenied,
-            operation: "use the unimplemented Machine::file_operation on",
-            // The closure would look up the path of a handle. None is known here, so an error about a handle
-            // names the root directory.
-            path: request.path(|_| None),
-        })))
-    }
     /// Performs [`Host::write`] and, if that succeeds, [`Host::flush_data`]. Override it if one request costs
     /// less than two.
     fn write_and_flush_data(
@@ -175,7 +160,6 @@ impl Deref for Host {
 
 impl Host {
     /// Wraps a machine.
-    #[doc(hidden)]
     pub fn new(machine: Arc<dyn Machine>) -> Self {
         Self(machine)
     }

@@ -4,7 +4,7 @@
 //! these functions, so the simulator tests the order of calls that a real node makes.
 
 use super::Machine;
-use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle, FileRequest};
+use super::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
 use bytes::Bytes;
 
 pub(super) type Answer = Result<DiskAnswer, DiskError>;
@@ -12,17 +12,12 @@ pub(super) type Answer = Result<DiskAnswer, DiskError>;
 /// Performs single requests.
 pub(super) trait Requests: Sync {
     fn request(&self, request: DiskRequest) -> impl Future<Output = Answer> + Send;
-    fn file_request(&self, request: FileRequest) -> impl Future<Output = Answer> + Send;
     fn close_file(&self, file: FileHandle);
 }
 
 impl<M: Machine + ?Sized> Requests for M {
     fn request(&self, request: DiskRequest) -> impl Future<Output = Answer> + Send {
         self.disk(request)
-    }
-
-    fn file_request(&self, request: FileRequest) -> impl Future<Output = Answer> + Send {
-        self.file_operation(request)
     }
 
     fn close_file(&self, file: FileHandle) {
@@ -37,7 +32,7 @@ pub(super) async fn write_and_flush_data(
     bytes: Bytes,
 ) -> Result<(), DiskError> {
     disk.request(DiskRequest::Write { file, offset, bytes }).await?;
-    disk.file_request(FileRequest::FlushData { file }).await.map(drop)
+    disk.request(DiskRequest::FlushData { file }).await.map(drop)
 }
 
 pub(super) async fn write_file(

@@ -15,8 +15,7 @@ use std::sync::{Arc, Mutex};
 pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 
 /// The capacity of the cache of verified delegations. An evicted delegation costs one more verification.
-#[doc(hidden)]
-pub const VERIFIED_DELEGATIONS_MAX: usize = 1_024;
+pub(crate) const VERIFIED_DELEGATIONS_MAX: usize = 1_024;
 
 /// An account's signed authorization of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -128,7 +127,6 @@ impl Signer {
 ///
 /// It holds at most [`VERIFIED_DELEGATIONS_MAX`] entries, and evicts by index in round-robin order. Entries
 /// do not record the network or the signature scheme, so all checks with one cache must use the same ones.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {
     /// Locked only to look up and to insert, so that threads verify signatures in parallel.

@@ -2,12 +2,10 @@
 
 pub mod delegation;
 #[cfg(feature = "signature-memo")]
-#[doc(hidden)]
-pub mod memo;
+pub(crate) mod memo;
 pub mod signing;
 #[cfg(feature = "signature-memo")]
-#[doc(hidden)]
-pub mod tally;
+pub(crate) mod tally;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -24,7 +24,6 @@ pub enum Crypto {
 crate::named! {
     /// What a signature is for. The string after each variant is its `id()`, which is the tag of the signing
     /// domain.
-    #[doc(hidden)]
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum Purpose {
         /// An origin's signature over its transaction.
@@ -43,8 +42,7 @@ crate::named! {
 }
 
 /// The length of a statement without its domain: the 32-byte body and two 8-byte numbers.
-#[doc(hidden)]
-pub const STATEMENT_BYTES: usize = 48;
+pub(crate) const STATEMENT_BYTES: usize = 48;
 
 /// The length of the longest purpose tag.
 const TAG_MAX_BYTES: usize = 23;
@@ -57,7 +55,6 @@ const DOMAIN_MAX_BYTES: usize = 1 + TAG_MAX_BYTES + size_of::<u32>();
 ///
 /// The tag is length-prefixed and the other fields have fixed lengths, so different statements have different
 /// bytes.
-#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Statement {
     bytes: [u8; DOMAIN_MAX_BYTES + STATEMENT_BYTES],
@@ -159,7 +156,6 @@ impl KeyPair {
     }
 
     /// Signs `statement`. The same statement gives the same signature each time.
-    #[doc(hidden)]
     pub fn sign(&self, crypto: Crypto, statement: &Statement) -> Signature {
         #[cfg(feature = "signature-memo")]
         super::tally::count(|tally| tally.signatures += 1);
@@ -182,7 +178,6 @@ impl fmt::Debug for KeyPair {
 }
 
 /// SHA-256 of the concatenated parts. A simulation may take the digest from a cache.
-#[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     #[cfg(feature = "signature-memo")]
     super::tally::count(|tally| tally.digests += 1);

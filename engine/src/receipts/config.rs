@@ -1,6 +1,7 @@
 //! The configuration of the receipt protocol on one *device*, which is this protocol's term for a node.
 
 use super::frame::Kind;
+use super::waits::ATTEMPTS;
 use crate::bugs::Bugs;
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
@@ -14,6 +15,13 @@ pub struct ReceiptsConfig {
     pub seen_capacity: NonZeroUsize,
     /// The maximum number of sends waiting for a receipt.
     pub waits: usize,
+    /// The number of attempts after which a send gives up.
+    pub attempts: NonZeroU32,
+    /// A message is taken while fewer than this many wait for their receipt or their handler. If a few senders
+    /// have filled that backlog, the others have a reserve of up to half as many more. All
+    /// [claimed](super::Sender::Claimed) senders count as one.
+    #[serde(skip)]
+    pub max_backlog: usize,
     /// How long the sender of an introduction waits for the receipt of one attempt.
     pub introduction_window_ms: u64,
     /// How long the sender of an ordinary message waits for the receipt of one attempt.
@@ -43,6 +51,8 @@ impl ReceiptsConfig {
     pub const DEFAULT: ReceiptsConfig = ReceiptsConfig {
         seen_capacity: NonZeroUsize::new(1_024).unwrap(),
         waits: 256,
+        attempts: ATTEMPTS,
+        max_backlog: 1_024,
         introduction_window_ms: 10_000,
         ordinary_window_ms: 5_000,
         introductions_per_s: NonZeroU32::new(8).unwrap(),

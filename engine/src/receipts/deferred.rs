@@ -49,9 +49,6 @@ impl Deferred {
     }
 
     /// Takes a slot for a message.
-    ///
-    /// # Errors
-    /// [`GaveUp::QueueFull`].
     pub const fn hold(&mut self, now: MonotonicNs) -> Result<Held, GaveUp> {
         let capacity = self.config.deferred_capacity;
         if self.occupied >= capacity {
@@ -62,10 +59,7 @@ impl Deferred {
     }
 
     /// Returns the delay before the handler's next run. The last run is at the time limit.
-    ///
-    /// # Errors
-    /// [`GaveUp::Expired`].
-    pub fn again_after(&self, held: &Held, now: MonotonicNs) -> Result<Duration, GaveUp> {
+    pub(crate) fn again_after(&self, held: &Held, now: MonotonicNs) -> Result<Duration, GaveUp> {
         let ceiling = Duration::from_millis(self.config.deferred_ceiling_ms);
         let time_left = ceiling.saturating_sub(now.since(held.deferred_at));
         if time_left.is_zero() {

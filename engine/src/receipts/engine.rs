@@ -20,9 +20,7 @@ use super::seen::{Seen, SeenKey};
 use super::sending::Waiter;
 use super::snapshot::Snapshot;
 use super::waits::Waits;
-use super::{
-    Attempt, Cause, ConnectionId, Device, Dropped, Handled, Kind, Message, NotTaken, ReceiptsConfig, Stalled,
-};
+use super::{Attempt, Cause, ConnectionId, Device, Dropped, Handled, Kind, Message, ReceiptsConfig, Stalled};
 use crate::bugs::Bug;
 use crate::host::Host;
 use crate::identity::Did;
@@ -30,7 +28,6 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, select_biased};
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -74,28 +71,15 @@ pub enum Received {
     OpeningArrived,
 }
 
-/// Counts of failures that are not reported to senders.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counters {
-    /// Receipts that could not be sent.
-    pub answers_not_sent: u64,
-    /// Handlers that failed.
-    pub handlers_failed: u64,
-    /// Messages abandoned after their receipt was sent.
-    pub given_up: u64,
-    /// Audit records that could not be written.
-    pub audits_lost: u64,
-}
-
 /// Counts of a device's traffic since it started, and the work that is in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Traffic {
+pub struct Counters {
     /// Attempts received for the first time.
     pub recorded: u64,
     /// Copies of attempts in the seen table.
     pub duplicates: u64,
-    /// Frames dropped, by [`Dropped::id`], or as `busy` by [`Receipts::receive_within`].
+    /// Frames dropped, by [`Dropped::id`].
     pub dropped: BTreeMap<&'static str, u64>,
     /// Sends that got their receipt.
     pub acknowledged: u64,
@@ -107,6 +91,14 @@ pub struct Traffic {
     pub timed_out: u64,
     /// Sends that the wait table refused.
     pub sends_refused: u64,
+    /// Receipts that could not be sent.
+    pub answers_not_sent: u64,
+    /// Handlers that failed.
+    pub handlers_failed: u64,
+    /// Messages abandoned after their receipt was sent.
+    pub given_up: u64,
+    /// Audit records that could not be written.
+    pub audits_lost: u64,
     /// Sends that are now waiting for a receipt.
     pub waiting: usize,
     /// Received messages whose receipt or handler has not ended yet.
@@ -141,9 +133,8 @@ pub(super) struct Tables {
     /// The slots of messages that wait for their sender's introduction.
     deferred: Deferred,
     backlog: Backlog,
-    counters: Counters,
-    /// Its `waiting` and `backlog` stay 0 here; [`Receipts::traffic`] fills them in.
-    pub(super) traffic: Traffic,
+    /// Its `waiting` and `backlog` stay 0 here; [`Receipts::counters`] fills them in.
+    pub(super) counters: Counters,
 }
 
 impl std::fmt::Debug for Receipts {
@@ -155,25 +146,14 @@ impl std::fmt::Debug for Receipts {
 impl Receipts {
     /// Starts the protocol with empty tables.
     pub fn new(host: &Host, device: Arc<dyn Device>, config: ReceiptsConfig) -> Self {
-        Self::with_attempts(host, device, config, super::waits::ATTEMPTS)
-    }
-
-    /// Like [`new`](Self::new), but a send gives up after this many attempts instead of three.
-    pub fn with_attempts(
-        host: &Host,
-        device: Arc<dyn Device>,
-        config: ReceiptsConfig,
-        attempts: NonZeroU32,
-    ) -> Self {
         let tables = Tables {
-            waits: Waits::with_attempts(config.waits, attempts, config.bugs),
+            waits: Waits::new(config.waits, config.attempts, config.bugs),
             last_send: 0,
             seen: Seen::new(config.seen_capacity, config.bugs),
             introduction_limit: RateLimit::new(config.introductions_per_s, config.introduction_burst),
             deferred: Deferred::new(config),
             backlog: Backlog::default(),
             counters: Counters::default(),
-            traffic: Traffic::default(),
         };
         let handler_permits = Semaphore::new((config.handlers.get() as usize).min(Semaphore::MAX_PERMITS));
         let host = host.clone();
@@ -182,40 +162,19 @@ impl Receipts {
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
-    /// A message is taken while fewer than `max_backlog` wait for their receipt or their handler. If a few senders
-    /// have filled that backlog, the others have a reserve of up to `max_backlog / 2` more. All
-    /// [claimed](Sender::Claimed) senders count as one. The sender of a dropped message gets no receipt, and so
-    /// retries. Receipts for this device's own sends need no room.
-    /// Concurrent calls can exceed the limit by one message each.
+    /// The sender of a dropped message gets no receipt, and so retries. Receipts for this device's own sends need no
+    /// room in [the backlog](ReceiptsConfig::max_backlog), which concurrent calls can exceed by one message each.
     ///
     /// # Errors
     /// If the frame is dropped.
-    pub fn receive_within(
-        &self,
-        max_backlog: usize,
-        from: Sender,
-        frame: &Bytes,
-    ) -> Result<Received, NotTaken> {
-        let room = self.0.locked().backlog.room_for(from, max_backlog);
-        if room.is_none() && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
-            self.0.count_dropped(from.identity(), NotTaken::Busy.id());
-            return Err(NotTaken::Busy);
-        }
-        Ok(self.dispatch(from, frame, room.unwrap_or(Room::Share))?)
-    }
-
-    /// Decodes and dispatches a frame, regardless of the backlog.
-    #[cfg(test)]
-    pub(crate) fn take_frame(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
-        self.dispatch(from, frame, Room::Share)
-    }
-
-    /// `room` is used only if the frame is a message.
-    fn dispatch(&self, from: Sender, frame: &Bytes, room: Room) -> Result<Received, Dropped> {
+    pub fn receive(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
             Err(malformed) => Err(malformed.into()),
-            Ok(Frame::Message { message, attempt }) => self.receive_message(from, message, attempt, room),
+            Ok(Frame::Message { message, attempt }) => {
+                let room = self.0.locked().backlog.room_for(from, self.0.config.max_backlog);
+                room.ok_or(Dropped::Busy).and_then(|room| self.receive_message(from, message, attempt, room))
+            }
             Ok(Frame::Receipt { id, attempt: number }) => {
                 self.0.complete_send(from, Attempt { peer, message: id, number }, is_receipt_of_reply(frame))
             }
@@ -227,10 +186,10 @@ impl Receipts {
         received.inspect_err(|dropped| self.0.count_dropped(peer, dropped.id()))
     }
 
-    /// The traffic counts so far.
-    pub fn traffic(&self) -> Traffic {
+    /// The counts so far.
+    pub fn counters(&self) -> Counters {
         let tables = self.0.locked();
-        Traffic { waiting: tables.waits.len(), backlog: tables.backlog.total(), ..tables.traffic.clone() }
+        Counters { waiting: tables.waits.len(), backlog: tables.backlog.total(), ..tables.counters.clone() }
     }
 
     /// Copies the tables.
@@ -244,11 +203,6 @@ impl Receipts {
             deferred: tables.deferred.occupied(),
             config: self.0.config,
         }
-    }
-
-    /// The failure counts so far.
-    pub fn counters(&self) -> Counters {
-        self.0.locked().counters
     }
 
     /// Checks and records attempt `number` of a message, and spawns the task that answers and handles it.
@@ -279,8 +233,8 @@ impl Receipts {
             tables.seen.record_key(key)
         };
         host.report(&ReceiptEvent::Recorded { attempt, kind, is_new });
-        tables.traffic.recorded += u64::from(is_new);
-        tables.traffic.duplicates += u64::from(!is_new);
+        tables.counters.recorded += u64::from(is_new);
+        tables.counters.duplicates += u64::from(!is_new);
         tables.backlog.add(from, room);
         drop(tables);
         let backlog_entry = BacklogEntry { inner: Arc::clone(&self.0), from, room };
@@ -321,7 +275,7 @@ impl Inner {
     }
 
     fn count_dropped(&self, peer: Did, reason: &'static str) {
-        *self.locked().traffic.dropped.entry(reason).or_default() += 1;
+        *self.locked().counters.dropped.entry(reason).or_default() += 1;
         self.host.report(&ReceiptEvent::Dropped { peer, reason });
     }
 

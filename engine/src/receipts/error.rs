@@ -35,36 +35,16 @@ crate::named! {
         /// The limit that all introductions share is used up.
         #[error("the introduction rate limit, which all senders share, is exceeded")]
         IntroductionRateExhausted = "introduction-rate-exhausted",
+        /// The frame is a message, the backlog of messages that wait for their receipt or handler is full, and its
+        /// sender has used up its share.
+        #[error("too many messages are waiting for their receipt or their handler")]
+        Busy = "busy",
         /// No send is waiting for this receipt.
         #[error("no send is waiting for a receipt for attempt {} of message {}", .0.number, .0.message)]
         NobodyWaits(Attempt) = "nobody-waits",
         /// The machine is shutting down.
         #[error(transparent)]
         Unscheduled(#[from] Unscheduled) = "unscheduled",
-    }
-}
-
-/// Why [`Receipts::receive_within`](super::Receipts::receive_within) did not take a frame. Nothing is sent
-/// back. It adds a full backlog to the reasons in `Dropped`, which is released and cannot gain variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum NotTaken {
-    /// The protocol drops it.
-    #[error(transparent)]
-    Dropped(#[from] Dropped),
-    /// The frame is a message, the backlog of messages that wait for their receipt or handler is full, and its
-    /// sender has used up its share.
-    #[error("too many messages are waiting for their receipt or their handler")]
-    Busy,
-}
-
-impl NotTaken {
-    /// The reason in kebab case.
-    pub const fn id(&self) -> &'static str {
-        match self {
-            Self::Dropped(dropped) => dropped.id(),
-            Self::Busy => "busy",
-        }
     }
 }
 

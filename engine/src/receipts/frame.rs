@@ -106,9 +106,6 @@ impl Frame {
     }
 
     /// Decodes a frame. A message's body shares the input buffer.
-    ///
-    /// # Errors
-    /// [`Malformed`].
     pub fn decode(bytes: &Bytes) -> Result<Self, Malformed> {
         let malformed = Malformed { length: bytes.len() };
         let (mut frame, rest) = postcard::take_from_bytes(bytes).map_err(|_| malformed)?;

@@ -83,9 +83,6 @@ impl Introductions {
     }
 
     /// Records an invitation, which replaces any earlier one to `peer`. Call this before sending the opening.
-    ///
-    /// # Errors
-    /// [`IntroductionError::TooManyPending`].
     pub fn invite(&mut self, peer: Did, nonce: Nonce, now: MonotonicNs) -> Result<(), IntroductionError> {
         self.pending.retain(|invited, invitation| *invited != peer && now < invitation.expires);
         if self.pending.len() >= MAX_PENDING {

@@ -45,11 +45,13 @@ impl Seen {
     }
 
     /// Whether this attempt of an ordinary message is remembered.
+    #[cfg(test)]
     pub fn remembers(&self, attempt: Attempt) -> bool {
         self.remembers_key(SeenKey { attempt, content: None })
     }
 
     /// Records an attempt of an ordinary message; `true` if it is new.
+    #[cfg(test)]
     pub fn record(&mut self, attempt: Attempt) -> bool {
         self.record_key(SeenKey { attempt, content: None })
     }

@@ -66,9 +66,6 @@ impl Receipts {
     /// Sends a message, by default with up to three attempts until a receipt arrives. `jitter` adds a random
     /// delay to each retry. An opening does not wait for a receipt, and no message does if this device cannot
     /// read receipts. Dropping the future cancels the send.
-    ///
-    /// # Errors
-    /// See [`SendError`].
     pub async fn send(&self, to: Did, message: Message, jitter: Jitter) -> Result<Delivery, SendError> {
         let inner = &*self.0;
         if message.kind == Kind::Opening || !inner.config.reads_receipts {
@@ -96,7 +93,7 @@ impl Receipts {
                 }
             };
             inner.host.report(&event);
-            tables.traffic.sends_refused += u64::from(first.is_err());
+            tables.counters.sends_refused += u64::from(first.is_err());
             (SendId { key, serial }, first?)
         };
         let cancel_on_drop = CancelOnDrop { inner, send };
@@ -160,7 +157,7 @@ impl Inner {
         }
         let waiter = tables.waits.receipt(attempt, self.host.monotonic_now());
         let Waiter { notify, .. } = waiter.ok_or(Dropped::NobodyWaits(attempt))?;
-        tables.traffic.acknowledged += 1;
+        tables.counters.acknowledged += 1;
         self.host.report(&ReceiptEvent::Acknowledged { attempt });
         // If the caller has just cancelled the send, there is nobody to notify.
         let _ = notify.send(());
@@ -174,7 +171,7 @@ impl Inner {
         let window = self.config.window(message.kind);
         let frame = Frame::Message { message, attempt };
         self.write_frame(to, None, frame.encode(), window).await.map_err(SendError::NotSent)?;
-        self.locked().traffic.sent_unproven += 1;
+        self.locked().counters.sent_unproven += 1;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
         if self.config.bugs.has(Bug::SentReportedAsProven) {
             return Ok(Delivery::Acknowledged { attempt: FIRST_ATTEMPT });
@@ -242,10 +239,10 @@ impl Inner {
         let due = tables.waits.due(key, self.host.monotonic_now())?;
         match due {
             Due::Again(_) => {
-                tables.traffic.retries += 1;
+                tables.counters.retries += 1;
                 tables.waits.notifier_mut(key).expect("the send is waiting").connection = connection;
             }
-            Due::TimedOut { next: None, .. } => tables.traffic.timed_out += 1,
+            Due::TimedOut { next: None, .. } => tables.counters.timed_out += 1,
             Due::TimedOut { .. } => {}
         }
         let event = match due {

@@ -58,7 +58,6 @@ pub struct Begins {
 
 /// A deadline of a send that has been reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Due {
     /// The window of attempt `number` closed without a receipt. `next` is when the next attempt begins, or
     /// `None` if the send has failed.
@@ -92,11 +91,7 @@ pub struct Waits<T> {
 
 impl<T> Waits<T> {
     /// An empty table with room for `limit` sends.
-    pub const fn new(limit: usize, bugs: Bugs) -> Self {
-        Self::with_attempts(limit, ATTEMPTS, bugs)
-    }
-
-    pub(super) const fn with_attempts(limit: usize, max_attempts: NonZeroU32, bugs: Bugs) -> Self {
+    pub const fn new(limit: usize, max_attempts: NonZeroU32, bugs: Bugs) -> Self {
         Self { limit, max_attempts, waits: BTreeMap::new(), bugs }
     }
 
@@ -211,7 +206,7 @@ impl<T> Waits<T> {
     }
 
     /// Cancels a send. Returns `false` if it had already ended.
-    pub fn give_up(&mut self, key: (Did, MessageId)) -> bool {
+    pub(crate) fn give_up(&mut self, key: (Did, MessageId)) -> bool {
         self.waits.remove(&key).is_some()
     }
 

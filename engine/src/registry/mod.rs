@@ -4,18 +4,16 @@
 //! authentication, and then atomically lifetime again, watermark, duplicate, capacity and certificate. A refusal
 //! changes nothing. A restart empties the registry.
 
-#[doc(hidden)]
-pub mod bugs;
+pub(crate) mod bugs;
 mod certificates;
 mod config;
 mod counters;
 mod engine;
 mod error;
-#[doc(hidden)]
-pub mod events;
-mod memory;
+pub(crate) mod events;
+pub(crate) mod memory;
 mod message;
-mod reservations;
+pub(crate) mod reservations;
 #[cfg(test)]
 mod tests;
 
@@ -23,8 +21,4 @@ pub use config::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, RegistryConfig, Wh
 pub use counters::Counters;
 pub use engine::Registry;
 pub use error::{NotReserved, Rejection};
-#[doc(hidden)]
-pub use memory::max_memory_bytes;
 pub use message::{Certificate, Message, MessageId};
-#[doc(hidden)]
-pub use reservations::Snapshot;

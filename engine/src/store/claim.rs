@@ -134,9 +134,6 @@ impl Listing {
 }
 
 /// Locks and lists the store's directory, which it creates if necessary.
-///
-/// # Errors
-/// [`OpenError`].
 pub(super) async fn claim(host: &Host, root: &DiskPath, bugs: Bugs) -> Result<(Lock, Listing), OpenError> {
     match lock_and_list(host, root, bugs).await {
         Ok((lock, listing)) if listing.has_store_files() || bugs.has(Bug::ListingErrorSkipped) => {

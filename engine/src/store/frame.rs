@@ -22,9 +22,6 @@ const CHECKSUM_OFFSET: usize = 28;
 /// not exceed 403 bytes, or a streams store with full tables would exceed the store's capacity.
 pub const OVERHEAD_BYTES: usize = 32;
 
-/// The longest storage key, in bytes.
-pub const STORAGE_KEY_MAX_BYTES: usize = u16::MAX as usize;
-
 /// The header of a record file. Parsing it does not validate the rest of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
@@ -129,7 +126,6 @@ pub fn decode(bytes: &Bytes) -> Result<Frame, FrameError> {
 ///
 /// # Errors
 /// [`FrameError`] if the bytes are not a valid record.
-#[doc(hidden)]
 pub fn split(bytes: &[u8]) -> Result<(Header, &str, &[u8]), FrameError> {
     let header = check(bytes)?;
     let (key, value) = bytes[OVERHEAD_BYTES..].split_at(usize::from(header.key_bytes));

@@ -16,16 +16,16 @@
 mod backend;
 mod bounded;
 mod budget;
-pub mod bugs;
+pub(crate) mod bugs;
 mod claim;
 pub(crate) mod directory;
-mod error;
-pub mod frame;
-pub mod inspect;
-pub mod journal;
+pub(crate) mod error;
+pub(crate) mod frame;
+pub(crate) mod inspect;
+pub(crate) mod journal;
 mod leftovers;
 mod markers;
-pub mod name;
+pub(crate) mod name;
 mod note;
 mod open;
 mod repair;
@@ -36,9 +36,9 @@ pub(crate) mod watermark;
 mod write;
 
 pub(crate) use backend::Backend;
-pub use error::{BatchError, OpenError, StoreError};
-pub use space::Expired;
-pub use watermark::{WATERMARK_PREFIX, Watermark};
+pub(crate) use error::{BatchError, OpenError, StoreError};
+pub(crate) use space::Expired;
+pub(crate) use watermark::Watermark;
 pub(crate) use write::count_records_by_table;
 
 use crate::bugs::Bugs;
@@ -55,7 +55,7 @@ use std::sync::Arc;
 use watermark::WatermarkFile;
 
 /// The budget of a store: 40 MiB of record files.
-pub const CAPACITY_BYTES: u64 = 40 * 1024 * 1024;
+pub(crate) const CAPACITY_BYTES: u64 = 40 * 1024 * 1024;
 
 /// Default number of files that a batch or the scan works on concurrently. The host can override it.
 pub const CONCURRENT_FILES: usize = 32;

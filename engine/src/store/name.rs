@@ -128,7 +128,6 @@ pub(super) fn note_path(root: &DiskPath, budget_bytes: u64) -> DiskPath {
 }
 
 /// Whether a file is a note, or a new one that is not in place yet. [`FileName`] takes both for temporary files.
-#[doc(hidden)]
 pub fn is_note(file_name: &str) -> bool {
     file_name.starts_with(&NOTE_TEMPORARY[..=NAME_DIGITS])
 }

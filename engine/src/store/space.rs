@@ -15,7 +15,6 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::RecordName;
 
 /// An owner's expired records.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Expired {
     pub names: Vec<RecordName>,

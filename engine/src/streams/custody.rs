@@ -1,7 +1,7 @@
 //! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
 //! Each such mail is a *delivery*. It leaves custody only when the application takes it, or when it is spent.
-//! A node holds at most [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new
+//! A node holds at most [`super::StreamsConfig::custody_entries`] deliveries. At that limit, custody *stalls*: a new
 //! delivery is refused and nothing changes.
 //!
 //! Each delivery is stored in its stream's record. This file has the counters, an in-memory index that is
@@ -103,7 +103,7 @@ impl Streams {
         }
 
         // A stall begins when custody becomes full, and is over when it has room again.
-        let limit = tables.tuning.custody_entries.get();
+        let limit = tables.config.custody_entries.get();
         let was_full = len_before >= limit;
         let is_full = len_after >= limit;
         let stall = match custody.earliest_spent() {

@@ -9,14 +9,14 @@
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
 use super::key::{Class, NetworkId, StreamKey, Table};
+use super::lanes::LANE_WINDOW;
 use super::link_local::{Link, Namespaces};
 use super::message::MessageKind;
 use super::quota::{MessageLimit, QuotaConfig, payer};
-use super::record::Introducer;
+use super::record::{CUSTODY_MAX_ENTRIES, Introducer};
 use super::slots::{Charges, DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
 use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Tables, TransitionOutcome};
 use super::transaction::spent_with_bugs;
-use super::tuning::Tuning;
 use super::verify::{Verified, apply_key_bugs};
 use super::waits::{Admitting, PendingVerdict, Reserving, Taking, Waiting};
 use super::window::{Digest, Verdict};
@@ -31,7 +31,7 @@ use crate::identity::signing::Crypto;
 use crate::store::{self, FileStore, StoreConfig};
 use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 
 /// The default maximum number of streams in each table.
@@ -69,6 +69,14 @@ pub struct StreamsConfig {
     pub quota: Option<QuotaConfig>,
     /// Connection slots, and each introducer's share of the receiver table.
     pub slots: SlotLimits,
+    /// Sequence numbers that one write reserves, and that one crash may skip.
+    pub lease_length: NonZeroU64,
+    /// The maximum number of mails in custody. A single stream never has more than 64, which is what its record
+    /// can hold.
+    pub custody_entries: NonZeroUsize,
+    /// Transfers in flight per lane. The owner of a connection passes it to
+    /// [`Outbound::with_window`](super::lanes::Outbound::with_window).
+    pub lane_window: NonZeroU64,
     /// The enabled injected bugs.
     pub bugs: Bugs,
 }
@@ -84,13 +92,15 @@ impl StreamsConfig {
             capacity: STREAM_CAPACITY,
             quota: Some(QuotaConfig::DEFAULT),
             slots: SlotLimits::for_successors(DEFAULT_SUCCESSORS),
+            lease_length: SEQUENCE_LEASE,
+            custody_entries: NonZeroUsize::new(CUSTODY_MAX_ENTRIES).unwrap(),
+            lane_window: NonZeroU64::new(LANE_WINDOW).unwrap(),
             bugs: Bugs::NONE,
         }
     }
 }
 
 /// The context in which a transaction arrived for admission.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival<'a> {
     /// The introducer to charge if the stream is new.
@@ -120,19 +130,10 @@ impl Streams {
     ///
     /// # Errors
     /// See [`OpenError`]. The call can be retried.
-    pub async fn open(host: &Host, root: DiskPath, config: StreamsConfig) -> Result<Self, OpenError> {
-        Self::open_tuned(host, root, config, Tuning::default()).await
-    }
-
-    /// Like [`open`](Self::open), with another lease length or custody limit.
-    ///
-    /// # Errors
-    /// [`OpenError`].
-    pub fn open_tuned(
+    pub fn open(
         host: &Host,
         root: DiskPath,
         config: StreamsConfig,
-        tuning: Tuning,
     ) -> BoxFuture<'_, Result<Self, OpenError>> {
         Box::pin(async move {
             let occupancy = Occupancy::new(config.slots.slots);
@@ -144,7 +145,7 @@ impl Streams {
             let report_failure =
                 |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
             let (mut store, scan) = opened.inspect_err(report_failure)?;
-            let mut tables = Tables::new(config, tuning);
+            let mut tables = Tables::new(config);
             // Separate the usable records from those that are missing or damaged.
             let (restored, bad) = tables.restore(scan);
             store.finish_open(&|| tables.spent_records(host.wall_now())).await.inspect_err(report_failure)?;
@@ -174,7 +175,6 @@ impl Streams {
     }
 
     /// Reserves `count` sequences for what `signer` sends to `destination` in `class`.
-    #[doc(hidden)]
     pub fn reserve(&self, signer: &Signer, destination: Did, class: Class, count: NonZeroU64) -> Reserving {
         let StreamsConfig { network_id, bugs, .. } = self.config;
         let stream = StreamKey { network_id, origin: signer.account(), destination, class };
@@ -190,7 +190,6 @@ impl Streams {
     }
 
     /// Admits a verified transaction if this node is its destination and its stream's window accepts it.
-    #[doc(hidden)]
     pub fn admit(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let destination = verified.transaction().destination;
         let account = self.config.account;
@@ -203,8 +202,7 @@ impl Streams {
     /// Like [`admit`](Self::admit), but accepts any destination. It is for messages whose route ends here
     /// although they were signed for another node: mail to hold, and lookups. Messages that this node only
     /// forwards are not admitted at all.
-    #[doc(hidden)]
-    pub fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
+    pub(crate) fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let transaction = verified.transaction();
         let stream = *verified.stream();
         let sequence = transaction.sequence;
@@ -400,7 +398,6 @@ impl Streams {
     ///
     /// # Errors
     /// [`NoFreeSlot`]. The caller must then refuse the connection.
-    #[doc(hidden)]
     pub fn connected(&self, peer: Did) -> Result<SlotLease, NoFreeSlot> {
         // A slot's use is the number of its unspent streams, counted only up to its floor.
         let all_unused = || vec![0; usize::from(self.config.slots.slots)];
@@ -453,7 +450,7 @@ impl Streams {
 
     /// Whether `limit` is the node's limit on custody, and not the lower one of a stream.
     pub(super) fn is_custody_limit(&self, limit: usize) -> bool {
-        self.read(|tables| limit >= tables.tuning.custody_entries.get()).unwrap_or(true)
+        self.read(|tables| limit >= tables.config.custody_entries.get()).unwrap_or(true)
     }
 
     /// Whether the window of its stream would admit `message` now.

@@ -99,9 +99,6 @@ impl ForkEvidence {
 
     /// Verifies that the origin signed the incoming transaction and that the destination signed both digests.
     /// Validity is checked as of the time at which the fork was witnessed.
-    ///
-    /// # Errors
-    /// [`EvidenceError`].
     pub fn verify(&self, network_id: NetworkId, crypto: Crypto) -> Result<Fork, EvidenceError> {
         let mut verifier = Verifier::new(network_id, crypto, Bugs::NONE);
         let origin = verifier.check_transaction(&self.incoming, self.witnessed);
@@ -129,9 +126,6 @@ impl ForkEvidence {
     /// Like [`ForkEvidence::verify`], and also checks that `accepted` is the accepted transaction, signed by
     /// the same origin for the same stream and sequence. The origin's own two signatures then prove the fork.
     /// The evidence does not record when `accepted` arrived, so its lifetime is not checked.
-    ///
-    /// # Errors
-    /// [`EvidenceError`].
     pub fn complete(
         &self,
         accepted: &Transaction,
@@ -168,9 +162,6 @@ impl ForkEvidence {
     }
 
     /// Decodes evidence without verifying it.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut reader = Reader::behind(EVIDENCE_MARKER, bytes).ok_or(DecodeError::NoMarker)?;
         let accepted = reader.array("accepted digest")?;

@@ -6,7 +6,7 @@
 use crate::host::observe::NodeLookup;
 pub use crate::host::observe::Table;
 use crate::identity::Did;
-pub use crate::identity::NetworkId;
+pub(crate) use crate::identity::NetworkId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

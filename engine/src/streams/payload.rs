@@ -45,9 +45,6 @@ impl Payload {
     }
 
     /// Decodes a payload. Its transaction's data shares the memory of `bytes`.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         // Only the connection that carried a link frame can resolve its references to delegations.
         if bytes.starts_with(LINK_FRAME_MARKER) {

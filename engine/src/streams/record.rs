@@ -194,9 +194,6 @@ struct LayoutWindow {
 }
 
 /// Reads a record's value.
-///
-/// # Errors
-/// [`RecordError`].
 pub fn decode(value: &[u8]) -> Result<Stored, RecordError> {
     let (layout, rest) = match postcard::take_from_bytes::<Layout>(value) {
         Ok(decoded) => decoded,

@@ -106,10 +106,6 @@ pub struct Transaction {
 
 impl Transaction {
     /// Signs a transaction. [`Transaction::signing_work`] returns the processor work that this takes.
-    ///
-    /// # Errors
-    /// [`DraftError`].
-    #[doc(hidden)]
     pub fn sign(
         draft: &Draft<'_>,
         signer: &Signer,
@@ -204,8 +200,7 @@ impl Transaction {
     }
 
     /// The processor work of signing it.
-    #[doc(hidden)]
-    pub fn signing_work(&self) -> Work {
+    pub(crate) fn signing_work(&self) -> Work {
         signing_work(&self.data, &self.encoded)
     }
 }
@@ -216,8 +211,7 @@ impl Transaction {
 /// held as mail, which adds the longest wait in a relay inbox, and the tolerance again.
 ///
 /// A stream whose transactions are all spent can be forgotten without allowing a replay.
-#[doc(hidden)]
-pub fn spent(transaction: &Transaction) -> WallMs {
+pub(crate) fn spent(transaction: &Transaction) -> WallMs {
     transaction.expires().plus_ms(spent_after_expiry_ms(transaction.class()))
 }
 
@@ -271,7 +265,6 @@ pub(super) const DELEGATION_MAX_BYTES: usize =
     2 * PUBLIC_KEY_BYTES + 2 * U64_VARINT_MAX_BYTES + SIGNATURE_BYTES;
 
 /// A signature by a delegated key, with its delegation.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seal {
     /// The delegation from the account to the signing key.

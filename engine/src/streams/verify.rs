@@ -117,7 +117,6 @@ impl Verified {
 }
 
 /// Verifies payloads for one node, and caches the delegations that it has verified.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Verifier {
     network_id: NetworkId,
@@ -140,9 +139,6 @@ impl Verifier {
     }
 
     /// Verifies both proofs of `payload` at time `now`. The cheap checks run first.
-    ///
-    /// # Errors
-    /// [`VerifyError`].
     pub fn verify(&mut self, payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
         let transaction = &payload.transaction;
         check_lifetime(transaction, now)?;

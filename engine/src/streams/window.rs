@@ -10,8 +10,7 @@ use crate::units::Sequence;
 pub const WINDOW_SLOTS: u64 = 32;
 
 /// How far below the highest sequence the window reaches.
-#[doc(hidden)]
-pub const WINDOW_BACKTRACK: u64 = WINDOW_SLOTS - 1;
+pub(crate) const WINDOW_BACKTRACK: u64 = WINDOW_SLOTS - 1;
 
 /// SHA-256 of a whole transaction, its delegation and signature included.
 pub type Digest = [u8; 32];
@@ -51,8 +50,8 @@ impl VerdictKind {
 }
 
 /// A verdict with its details.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "each variant says what its fields are")]
 pub enum Verdict {
     /// See [`VerdictKind::First`].
     First,
@@ -90,7 +89,6 @@ impl Verdict {
 /// The digests form a ring indexed by `sequence mod 32`, and a bitmap marks the valid ones. An advance clears
 /// bits and writes one digest. Cleared digests stay in the ring, so an undo only has to restore the bitmap
 /// and that one digest.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct Window {
     /// The highest accepted sequence.
@@ -101,7 +99,6 @@ pub struct Window {
 }
 
 /// The data that [`Window::undo`] needs to undo an acceptance.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct WindowUndo {
     previous_high: Sequence,
@@ -113,8 +110,8 @@ pub struct WindowUndo {
 }
 
 /// Why stored slots are not a window.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "each variant says what its fields are")]
 pub enum InvalidWindow {
     /// The slot of the highest sequence is empty.
     #[error("the slot of the highest sequence {high} is empty")]
@@ -269,7 +266,6 @@ const fn slot_bit(sequence: Sequence) -> u32 {
 
 /// Like [`Window::observe`], but if there is no window, creates one and returns `First`. That has no undo:
 /// to revert it, set `window` to `None`.
-#[doc(hidden)]
 pub fn observe(
     window: &mut Option<Window>,
     sequence: Sequence,

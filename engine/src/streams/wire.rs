@@ -62,9 +62,6 @@ impl<'a> Reader<'a> {
     }
 
     /// The next `N` bytes.
-    ///
-    /// # Errors
-    /// [`WireError::Short`].
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireError> {
         let end = self.offset + N;
         let bytes = self.bytes.get(self.offset..end).ok_or(WireError::Short { field })?;
@@ -109,9 +106,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a length-prefixed byte string of at most `limit` bytes, without copying.
-    ///
-    /// # Errors
-    /// [`WireError`].
     pub fn slice(&mut self, field: &'static str, limit: usize) -> Result<Bytes, WireError> {
         let length = self.number(field)?;
         let allowed_length = usize::try_from(length).ok().filter(|length| *length <= limit);
@@ -126,9 +120,6 @@ impl<'a> Reader<'a> {
     }
 
     /// Checks that no bytes remain.
-    ///
-    /// # Errors
-    /// [`WireError::Trailing`].
     pub const fn end(&self) -> Result<(), WireError> {
         match self.bytes.len() - self.offset {
             0 => Ok(()),

@@ -2,7 +2,7 @@
 
 use super::render::relative_change;
 use super::{Comparison, Measured, Pair, ScenarioPair};
-use crate::compat::metric_key::Breakdown;
+use crate::compare::metric_key::Breakdown;
 use crate::format::{count, percentage};
 use serde_json::Value;
 use std::cmp::Reverse;

@@ -1,8 +1,8 @@
 //! Loads the metrics to compare from a run's folder or from a baseline.
 
 use super::side::histogram_log;
-use crate::compat::metric_key::MetricKey;
-use crate::compat::summary_format_1;
+use crate::compare::metric_key::MetricKey;
+use crate::compare::summary_format_1;
 use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
 use crate::histograms::read_interval_log;
 use crate::input::{has_extension, locate, read_text};

@@ -5,20 +5,22 @@
 
 mod brief;
 mod measured;
+mod metric_key;
 mod noise;
 mod render;
 mod rescued;
 mod scenario;
 mod settings;
-mod side;
-mod thresholds;
+pub(crate) mod side;
+mod stored_keys;
+mod summary_format_1;
+pub(crate) mod thresholds;
 mod trend;
 
 pub(crate) use measured::fields_of;
 pub use measured::{CompareError, Measured, measured};
 pub use scenario::ScenarioPair;
 pub use side::Side;
-pub use thresholds::threshold_names;
 pub(crate) use thresholds::{COSTS, Cost};
 
 use crate::failure::{Exit, Failure};

@@ -6,7 +6,7 @@
 
 use super::thresholds::{MILLION, UNDELIVERED, applicable_thresholds};
 use super::{Comparison, Measured};
-use crate::compat::metric_key::{MetricKey, REPETITIONS};
+use crate::compare::metric_key::{MetricKey, REPETITIONS};
 use crate::format::{first_of, percentage};
 use crate::text::table;
 use serde::Serialize;
@@ -59,7 +59,6 @@ impl Comparison<'_> {
     }
 
     /// Names the noisiest of the metrics that are too noisy to check.
-    #[doc(hidden)]
     pub fn noise_sentence(&self) -> Option<String> {
         let describe = |NoisyMetric { scenario, metric, noise_percent, .. }| {
             format!("{scenario} {metric} (noise {noise_percent} %)")
@@ -88,7 +87,6 @@ impl Comparison<'_> {
 
 impl Measured {
     /// Stores the noise that these repetitions of the same seeds show.
-    #[doc(hidden)]
     pub fn record_noise(&mut self, repetitions: &[&Self]) {
         let others: Vec<BTreeMap<_, _>> = repetitions.iter().map(|run| run.limited_metrics()).collect();
         self.set_noise(REPETITIONS, repetitions.len() as u64);

@@ -7,7 +7,7 @@ use super::scenario::LatencyPair;
 use super::settings::changed_settings;
 use super::thresholds::Limited;
 use super::{Comparison, Pair, ScenarioPair};
-use crate::compat::metric_key::MetricKey;
+use crate::compare::metric_key::MetricKey;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, first_of, percentage};
 use crate::text::{table, wrapped};
@@ -215,7 +215,6 @@ impl Comparison<'_> {
     }
 
     /// Renders the comparison in `width` columns. Without `has_verdict`, the caller states whether it is a slowdown.
-    #[doc(hidden)]
     pub fn render(&self, width: usize, is_verbose: bool, has_verdict: bool) -> String {
         let is_comparable =
             self.scenarios.is_empty() || self.scenarios.iter().any(|scenario| scenario.has_same_seeds);

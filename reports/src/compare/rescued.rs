@@ -4,7 +4,7 @@
 //! side they were infinitely late. Both sides are therefore compared at the same rank among the offered messages.
 
 use super::Measured;
-use groundhog_sim::latency::LADDER;
+use groundhog_sim::internal::latency::LADDER;
 
 /// The percentile of the maximum, in parts per 100,000.
 const MAXIMUM: u32 = 100_000;

@@ -8,12 +8,12 @@
 use super::Measured;
 use super::rescued::comparable_samples;
 use super::thresholds::Slowdown;
-use crate::compat::metric_key::MetricKey;
-use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
+use crate::compare::metric_key::MetricKey;
+use crate::compare::summary_format_1::UNKNOWN_FINGERPRINT;
 use crate::stages::describe_change;
-use groundhog_sim::latency::LADDER;
-use groundhog_sim::ledger::compare::first_differing_interval;
-use groundhog_sim::metrics::{Estimate, TimeSpent};
+use groundhog_sim::internal::latency::LADDER;
+use groundhog_sim::internal::ledger::compare::first_differing_interval;
+use groundhog_sim::internal::metrics::{Estimate, TimeSpent};
 use groundhog_sim::plan::Plan;
 use serde::Serialize;
 use serde_json::Value;

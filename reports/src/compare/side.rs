@@ -9,7 +9,6 @@ use hdrhistogram::Histogram;
 use std::path::{Path, PathBuf};
 
 /// The results of one scenario on one side of a comparison.
-#[doc(hidden)]
 pub struct Side<'a> {
     pub(crate) metrics: &'a Measured,
     /// Of all classes, and after the warm-up if there is one. A baseline has none.

@@ -1,14 +1,13 @@
 //! Selects the metrics of fixed seeds that the nightly history keeps for its trend.
 
-use crate::compat::history_text::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, FIXED_SEEDS};
+use crate::history::names::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, FIXED_SEEDS};
 use crate::history::recorded_metrics;
 use crate::totals::Totals;
-use groundhog_sim::latency::{LADDER, percentile};
+use groundhog_sim::internal::latency::{LADDER, percentile};
 use std::collections::BTreeMap;
 
 impl Totals {
     /// The latencies, the throughput and the peak use of limits, as entries of a scenario's `figures` in the history.
-    #[doc(hidden)]
     pub fn trend_metrics(&self) -> BTreeMap<String, u64> {
         const MINUTE_US: u64 = 60_000_000;
         let measured = self.measurements();

@@ -3,7 +3,8 @@
 use super::label;
 use crate::format::count;
 use crate::overview::format_period;
-use groundhog_sim::metrics::{CUSTODY_STALL, Counts, Delays, KindEffect, LOCKOUT, Removal};
+use groundhog_sim::internal::metrics::{Counts, Delays, KindEffect, LOCKOUT, Removal};
+use groundhog_sim::metrics::CUSTODY_STALL;
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
 pub(super) fn disagreement(measured: &KindEffect<'_>) -> Option<String> {

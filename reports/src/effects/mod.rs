@@ -7,16 +7,15 @@ mod experiments;
 
 use crate::format::{count, counted};
 use crate::overview::{counts_by_frequency, format_period};
-use crate::sections::Section;
-use crate::sections::cases;
+use crate::sections::{Section, cases};
 use crate::totals::Totals;
 use groundhog_sim::cases::UNSERVED;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::{
-    CUSTODY_STALL, Estimate, FLOOD, FULL_DISK, FaultEffect, Floods, KindEffect, LOCKOUT, Measurements,
-    OTHER_CAUSES, OVER_BUDGET, TimeRange,
+use groundhog_sim::internal::metrics::{
+    Estimate, FULL_DISK, FaultEffect, Floods, KindEffect, LOCKOUT, Measurements, OTHER_CAUSES, TimeRange,
 };
-pub(crate) use groundhog_sim::words::fault_name as label;
+pub(crate) use groundhog_sim::internal::words::fault_name as label;
+use groundhog_sim::metrics::{CUSTODY_STALL, FLOOD, OVER_BUDGET};
 use std::cmp::Reverse;
 
 /// The name of a count in the metric, and its value.

@@ -3,16 +3,18 @@
 //! A folder holds the latest results. Older ones are moved to its subfolder `earlier/` and never deleted.
 //! A folder with files that Groundhog did not write is rejected.
 
-mod archive;
-mod atomic_write;
+pub(crate) mod archive;
+pub(crate) mod atomic_write;
+mod manifest;
 #[cfg(test)]
 mod tests;
 
+#[cfg(test)]
 pub use archive::moved;
 pub use atomic_write::write_files;
 
-use crate::compat::output_folder::holds_only_released_output;
 use archive::{archive_results, mark_stale, results_in};
+use manifest::holds_only_released_output;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};

@@ -168,7 +168,6 @@ pub fn open(path: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// Fails if the file is unreadable, or a pipe or device.
-#[doc(hidden)]
 pub fn open_stream(path: &Path) -> io::Result<File> {
     let metadata = fs::metadata(path)?;
     if metadata.is_dir() {

@@ -7,14 +7,14 @@ use super::{Chapter, metrics};
 use crate::format::{count, counted, describe_swarm};
 use crate::overview::{self, capitalised};
 use crate::plot::Charts;
-use crate::report::{Run, ScenarioFacts};
+use crate::report::Run;
+use crate::scenario_facts::ScenarioFacts;
 use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span_table, swarm_table};
 use crate::terminal::{describe_messages, describe_size};
 use crate::totals::{InvariantViolations, Totals};
 use groundhog_sim::invariants::MOST_VIOLATIONS_PER_INVARIANT;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
-use groundhog_sim::protections;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
@@ -90,7 +90,7 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
         @for id in &totals.bugs {
             p.note {
                 "Injected bug: " code { (id) } ". "
-                @if let Some(bug) = protections::bug(id) { (bug.summary) }
+                @if let Some(bug) = groundhog_sim::internal::protections::bug(id) { (bug.summary) }
             }
         }
         (facts(&entries))

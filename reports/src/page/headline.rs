@@ -4,13 +4,13 @@ use crate::failure::Exit;
 use crate::format::{count, counted, percentage, simulated};
 use crate::limits::{self, Refused};
 use crate::overview::{format_period, per_second};
-use crate::report::ScenarioFacts;
+use crate::scenario_facts::ScenarioFacts;
 use crate::sections::style::Tone;
 use crate::stages::best_relief;
 use crate::totals::Totals;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::latency::{LADDER, Percentile, percentile};
-use groundhog_sim::metrics::UTILISATION;
+use groundhog_sim::internal::latency::{LADDER, Percentile, percentile};
+use groundhog_sim::internal::metrics::UTILISATION;
 use maud::{Markup, html};
 
 /// One number, with its name above it and a remark below.

@@ -31,11 +31,6 @@ const MAX_ROWS: usize = 20;
 const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Date.now() - Date.parse(age.dataset.at)) / 864e5;\
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
-/// Renders the HTML report of these nightly runs, which must be sorted oldest first.
-pub fn nights_page(nights: &[NightlyRun]) -> String {
-    history_page(nights, &[], &mut Charts::default())
-}
-
 pub(crate) fn history_page(nights: &[NightlyRun], known: &[KnownPeriod<'_>], charts: &mut Charts) -> String {
     let runs = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&runs, &html! { h1 { (runs) } }) };

@@ -4,15 +4,12 @@ use crate::effects::label;
 use crate::format::count;
 use crate::messages::{fault_kind, latency_ns, outcome};
 use crate::overview::format_period;
-use groundhog_sim::metrics::{MessageLog, MessageRecord};
-use groundhog_sim::units::MessageId;
+use crate::report::FollowCommand;
+use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
 use maud::{Markup, html};
 
 const MAX_SLOWEST: usize = 5;
 const MAX_PER_CAUSE: usize = 3;
-
-/// Builds the command that follows a message.
-pub(super) type FollowCommand<'a> = &'a dyn Fn(MessageId) -> String;
 
 /// The undelivered messages that share their outcome, their reason and their kind of fault.
 struct Group<'a> {

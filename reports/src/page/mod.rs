@@ -24,23 +24,20 @@ use crate::failure::{Exit, Failure, worst_first};
 use crate::format::{counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
-use crate::report::{Report, RowVerdict, Run, ScenarioFacts};
+use crate::report::{Report, Run};
 use crate::requirement::RequirementResult;
+use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::sections::Section;
-use crate::timeline::Timeline;
 use crate::totals::Totals;
 use crate::trace::Trace;
 use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
 use elements::{facts, failures, known_failures, minimal_cases, page, section, table, verdict_line};
-use groundhog_sim::metrics::MessageLog;
 pub(crate) use history::history_page;
-pub use history::nights_page;
 use maud::{Markup, html};
 pub(crate) use search::{search_page, table_page};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 /// A file next to the HTML report, which the report lists.
 pub(crate) struct Attachment {
@@ -49,42 +46,12 @@ pub(crate) struct Attachment {
     pub content: String,
 }
 
-/// What an HTML report can show besides its [`Report`].
-#[derive(Default)]
-#[non_exhaustive]
-pub struct Additions<'a> {
-    /// If a failure's diagram is among these, the report includes the events that the diagram leaves out.
-    pub timelines: &'a [Timeline],
-    /// For a nightly run, its history, oldest first and ending with that run. The report takes its title and its
-    /// trend from it.
-    pub nights: &'a [NightlyRun],
-    /// The results of `--require`.
-    pub requirements: &'a [RequirementResult],
-    /// The invariants whose failures describe a minimal case, and not the run that found them.
-    pub shrunk_invariants: &'a [&'a str],
-    /// The failures that an older build has too. The JSON and JUnit files list them as well.
-    pub known: &'a [Failure],
-    /// The messages of a single run, and the command that follows one of them.
-    pub messages: Option<(&'a MessageLog, messages::FollowCommand<'a>)>,
-    /// The real time of all runs of each scenario, in the order of [`Report::scenarios`].
-    pub scenario_times: &'a [Duration],
-    /// The real time of each of [`Report::parts`], in their order.
-    pub part_times: &'a [Duration],
-    /// Further run details, each with its name.
-    pub details: &'a [(&'static str, String)],
-}
-
 /// A heading and its content.
 type Chapter<'r> = (&'r str, Markup);
 
 /// Renders a report as HTML.
-pub(crate) fn report_page(
-    report: &Report<'_>,
-    additions: &Additions<'_>,
-    attachments: &[Attachment],
-    charts: &mut Charts,
-) -> String {
-    let Additions { timelines, nights, requirements, .. } = *additions;
+pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], charts: &mut Charts) -> String {
+    let Report { timelines, nights, requirements, .. } = *report;
     if let [_] = report.scenarios {
         charts.requirements = requirements.to_vec();
     }
@@ -95,8 +62,8 @@ pub(crate) fn report_page(
     } else {
         failure_outside_seeds(report).unwrap_or_else(|| explain_verdict(report))
     };
-    if !additions.known.is_empty() {
-        explanation += &format!("; {}", counted(additions.known.len() as u64, "known failure"));
+    if !report.known.is_empty() {
+        explanation += &format!("; {}", counted(report.known.len() as u64, "known failure"));
     }
     explanation += &report.describe_hardly_tested();
     // The table of requirements has said all that their failures say, unless those have details.
@@ -105,7 +72,7 @@ pub(crate) fn report_page(
     };
     let unlisted = report.failures.iter().filter(|failure| !is_listed(failure)).cloned();
     let (shrunk_failures, other_failures): (Vec<_>, Vec<_>) =
-        unlisted.partition(|failure| additions.shrunk_invariants.contains(&failure.what.as_str()));
+        unlisted.partition(|failure| report.shrunk_invariants.contains(&failure.what.as_str()));
     let bugs: BTreeSet<&str> =
         report.scenarios.iter().flat_map(|scenario| &scenario.totals.bugs).map(String::as_str).collect();
     if !bugs.is_empty() {
@@ -114,13 +81,13 @@ pub(crate) fn report_page(
     // The element ids of chapters and scenarios, which links refer to.
     let mut taken_ids = BTreeSet::new();
     let mut chapters = result_chapters(report, nights, &mut taken_ids, charts);
-    if let Some((log, command)) = additions.messages {
+    if let Some((log, command)) = report.messages {
         let index =
             chapters.iter().position(|(title, _)| *title == "Overview").unwrap_or(chapters.len().min(1));
         chapters.insert(index, ("Who fared worst", nodes::chapter(log)));
         chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }
-    chapters.push(("Run details", run_details(report, additions, attachments)));
+    chapters.push(("Run details", run_details(report, attachments)));
     let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();
     for (title, body) in chapters {
         let id = reserve_unique_name(&mut taken_ids, file_stem(title).to_lowercase());
@@ -138,7 +105,7 @@ pub(crate) fn report_page(
                 several => (headline::of_scenarios(several)),
             }
             (failures(&other_failures, timelines))
-            @if !additions.known.is_empty() { (known_failures(additions.known)) }
+            @if !report.known.is_empty() { (known_failures(report.known)) }
             @if let [scenario] = report.scenarios { (effects::table(&scenario.totals, report.run)) }
             nav aria-label="Contents" {
                 @for (id, title, _) in &anchored_chapters { a href=(format!("#{id}")) { (title) } }
@@ -222,7 +189,7 @@ fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, cha
 }
 
 /// The command, version and real time, and a list of the other output files.
-fn run_details(report: &Report<'_>, additions: &Additions<'_>, attachments: &[Attachment]) -> Markup {
+fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
     let mut entries = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
         entries.push(("Schedule seed", html! { (plan.schedule_seed) }));
@@ -230,7 +197,7 @@ fn run_details(report: &Report<'_>, additions: &Additions<'_>, attachments: &[At
     }
     entries.push(("Version", html! { "Groundhog " (VERSION) }));
     entries.push(("Real time", html! { (real(report.real)) " elapsed" }));
-    entries.extend(additions.details.iter().map(|(name, text)| (*name, html! { (text) })));
+    entries.extend(report.details.iter().map(|(name, text)| (*name, html! { (text) })));
     html! {
         (facts(&entries))
         h3 { "Output files" }
@@ -284,13 +251,7 @@ fn explain_run_verdict((plan, outcome): Run<'_>, totals: &Totals) -> String {
     }
 }
 
-/// Renders the HTML report of a sizing experiment, which compares simulated results with a formula. `repeat`
-/// is the command that reproduces it.
-pub fn sizing_page(sizing: &Sizing<'_>, repeat: &str) -> String {
-    curves_page(sizing, repeat, &mut Charts::default())
-}
-
-/// Like [`sizing_page`], and adds its chart to `charts`.
+/// Renders the curves of a sizing as HTML, and adds its chart to `charts`.
 pub(crate) fn curves_page(sizing: &Sizing<'_>, repeat: &str, charts: &mut Charts) -> String {
     let table = Section::plain(sizing.head.clone(), sizing.rows.clone());
     let body = html! {

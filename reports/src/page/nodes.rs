@@ -5,7 +5,7 @@ use crate::format::count;
 use crate::messages::latency_ns;
 use crate::overview::format_period;
 use crate::sections::style::StyledCell;
-use groundhog_sim::metrics::{MessageLog, MessageRecord};
+use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
 use groundhog_sim::units::NodeId;
 use maud::{Markup, html};
 use std::collections::BTreeMap;

@@ -4,11 +4,11 @@
 //! with its commit.
 
 use super::elements::section;
-use crate::compat::history_text::{
-    BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, RequiredUnit, class_and_percentile, requirement_of,
-};
 use crate::format::{counted, duration};
 use crate::history::NightlyRun;
+use crate::history::names::{
+    BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, RequiredUnit, class_and_percentile, requirement_of,
+};
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
 use maud::{Markup, html};

@@ -5,7 +5,7 @@ use crate::sections::Section;
 use crate::totals::Totals;
 use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
 use groundhog_sim::figures::Cell;
-use groundhog_sim::metrics::Measurements;
+use groundhog_sim::internal::metrics::Measurements;
 
 /// The most nodes that are named for one reason.
 const MAX_NAMED_NODES: usize = 8;

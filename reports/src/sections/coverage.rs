@@ -3,9 +3,9 @@
 use super::Section;
 use super::style::{StyledCell, Tone};
 use crate::format::{count, counted};
-use crate::report::{CoverageStatus, PointRate, ScenarioFacts};
+use crate::scenario_facts::{CoverageStatus, PointRate, ScenarioFacts};
 use crate::totals::Totals;
-use groundhog_sim::plan::swarm::Level;
+use groundhog_sim::internal::plan::swarm::Level;
 use std::collections::BTreeMap;
 
 /// A table of the number of seeds in which each fault kind had each swarm level.

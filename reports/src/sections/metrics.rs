@@ -8,11 +8,12 @@ use crate::format::{count, duration};
 use crate::overview;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, CellValue, LimitUse, Shape};
-use groundhog_sim::latency::{LADDER, Latency, percentile};
-use groundhog_sim::metrics::{
-    EFFECT_PREFIX, FOOTPRINT, LOCKOUT, Measurements, OTHER_CAUSES, RECOVERY, stored,
+use groundhog_sim::internal::latency::{LADDER, Latency, percentile};
+use groundhog_sim::internal::metrics::{
+    EFFECT_PREFIX, LOCKOUT, Measurements, OTHER_CAUSES, RECOVERY, stored,
 };
-use groundhog_sim::program::Survey;
+use groundhog_sim::internal::program::Survey;
+use groundhog_sim::metrics::FOOTPRINT;
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
         counts_with_shares("messages", &overview::undelivered_by_reason(totals))
             .with_id_and_title("not delivered", "Not delivered, by reason"),
     ];
-    sections.extend(totals.metrics().filter_map(|(id, total)| metric_section(measured, id, total)));
+    sections.extend(totals.figures.iter().filter_map(|(id, total)| metric_section(measured, id, total)));
     for section in &mut sections {
         // A latency covers only the delivered messages, so its note mentions the others.
         if let Some(excluded) = overview::excluded_messages_note(totals, section.id) {

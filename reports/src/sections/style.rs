@@ -2,7 +2,7 @@
 
 use crate::failure::{Exit, Failure};
 use crate::format::percentage;
-use crate::report::RowVerdict;
+use crate::scenario_facts::RowVerdict;
 
 /// The colour of a cell or a verdict.
 #[derive(Clone, Copy, Debug)]

@@ -3,11 +3,10 @@
 
 mod abridged;
 mod metrics;
-mod nightly;
+pub(crate) mod nightly;
 mod writer;
 
 pub(crate) use metrics::{describe_messages, describe_size};
-pub use nightly::terminal_nightly;
 
 use crate::failure::Exit;
 use crate::format::{count, counted, describe_swarm, hex, real};
@@ -33,14 +32,9 @@ pub struct TerminalOptions {
     pub verbose: bool,
 }
 
-/// Renders the terminal summary. Use [`block`](crate::block) for the failures.
-pub fn terminal(report: &Report<'_>, options: TerminalOptions) -> String {
-    terminal_about(report, options, &BTreeMap::new())
-}
-
-/// Like [`terminal`], but prints each scenario's description before its metrics. `about` maps scenario names
-/// to descriptions.
-pub fn terminal_about(report: &Report<'_>, options: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
+/// Renders the terminal summary. `about` maps the names of scenarios to the descriptions that precede their metrics.
+/// Use [`block`](crate::block) for the failures.
+pub fn terminal(report: &Report<'_>, options: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
     match report.run {
         Some(run) => single_run_summary(report, run, options, about),
         None => campaign_summary(report, options, about),

@@ -3,13 +3,14 @@
 
 use super::writer::SummaryWriter;
 use super::{TerminalOptions, describe_scenario_seeds, real_time_suffix, scenarios_with_seeds};
-use crate::failure::{Exit, Failure};
+use crate::failure::Exit;
 use crate::format::{count, counted};
-use crate::report::{Report, RowVerdict, ScenarioFacts};
+use crate::report::Report;
+use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each
 /// scenario that did not pass. It ends with a verdict only if no failure will follow.
-pub fn terminal_nightly(report: &Report<'_>, known: &[Failure], options: TerminalOptions) -> String {
+pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String {
     let mut writer = SummaryWriter::new(options);
     writer.part_rows(report);
     let verdicts = report.scenarios.iter().map(|scenario| match scenario.totals.seeds {
@@ -18,7 +19,7 @@ pub fn terminal_nightly(report: &Report<'_>, known: &[Failure], options: Termina
     });
     if let Some(worst) = verdicts.max() {
         let mut description = describe_nightly_seeds(report);
-        if worst.exit == Exit::Passed && !known.is_empty() {
+        if worst.exit == Exit::Passed && !report.known.is_empty() {
             description += "; no new failure";
         }
         writer.verdict_row("new seeds", worst, &description);

@@ -4,7 +4,8 @@
 use super::{MIN_WIDTH, TerminalOptions};
 use crate::failure::{Exit, Failure};
 use crate::format::counted;
-use crate::report::{Report, RowVerdict};
+use crate::report::Report;
+use crate::scenario_facts::RowVerdict;
 use crate::sections::{Section, counts_with_shares};
 use crate::text::{LABEL_WIDTH, labelled, one_line, table, wrapped};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Text wrapping and tables.
 
-mod table;
+pub(crate) mod table;
 
 pub use table::table;
 

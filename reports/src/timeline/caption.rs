@@ -4,9 +4,9 @@
 
 use super::rows::Role;
 use crate::sequence_diagram::{Mark, Place};
-use groundhog_engine::host::observe::RecordName;
-use groundhog_sim::ledger::event::Copy as CopyNumber;
-use groundhog_sim::ledger::observer::{Line, Subject};
+use groundhog_engine::RecordName;
+use groundhog_sim::internal::ledger::event::Copy as CopyNumber;
+use groundhog_sim::internal::ledger::observer::{Line, Subject};
 use groundhog_sim::units::{MessageId, NodeId};
 use std::collections::BTreeMap;
 

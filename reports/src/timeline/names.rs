@@ -10,9 +10,9 @@
 
 use super::listing::shorten_digests;
 use crate::format::first_of;
-use groundhog_sim::ledger::alias::AliasKind;
+use groundhog_sim::internal::ledger::alias::AliasKind;
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::units::{ActionId, MessageId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};

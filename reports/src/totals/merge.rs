@@ -4,16 +4,16 @@
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
 use groundhog_sim::figures::{ByName, Shape, Span, add_row};
-use groundhog_sim::metrics::{SETTING, stored};
+use groundhog_sim::internal::metrics::stored;
+use groundhog_sim::metrics::SETTING;
 use groundhog_sim::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 impl Totals {
     /// Adds other seeds of the same scenario.
-    pub fn add(&mut self, mut other: Self) {
-        self.add_adjustments(other.recorded_adjustments());
-        other.clear_adjustments();
+    pub fn add(&mut self, other: Self) {
+        self.setup.add(other.setup);
         self.seeds += other.seeds;
         self.passed += other.passed;
         self.differ += other.differ;
@@ -120,7 +120,7 @@ impl FigureTotal {
     }
 }
 
-fn add_counts<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
+pub(super) fn add_counts<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
     for (key, count) in from {
         *into.entry(*key).or_default() += count;
     }

@@ -3,16 +3,19 @@
 //! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
 //! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
 
+mod counted_seeds;
 mod merge;
+mod setup;
 mod single_run;
 
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::metrics::FaultSize;
+use groundhog_sim::internal::metrics::{FaultSize, Measurements};
+use groundhog_sim::internal::plan::swarm::{Level, PerKind};
+use groundhog_sim::internal::program::Survey;
+use groundhog_sim::internal::untested::Tested;
 use groundhog_sim::outcome::{Cut, Violation};
-use groundhog_sim::plan::swarm::{Level, PerKind};
 use groundhog_sim::plan::{Adjustment, Crypto};
-use groundhog_sim::untested::Tested;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +101,7 @@ pub struct FigureTotal {
 
 /// The aggregated outcomes of one scenario.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(bound(deserialize = "'de: 'static"))]
+#[serde(bound(deserialize = "'de: 'static"), remote = "Self")]
 pub struct Totals {
     /// The scenario, as its plans name it.
     pub scenario: String,
@@ -157,8 +160,10 @@ pub struct Totals {
     /// Faults that struck, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.
-    #[serde(serialize_with = "crate::compat::totals::serialize_figures")]
     pub figures: ByName<FigureTotal>,
+    /// How the runs were set up.
+    #[serde(default, skip_serializing_if = "setup::Setup::is_empty")]
+    pub setup: setup::Setup,
 }
 
 /// Serialises a map as a list in JSON, since each value contains its key. Binary formats keep the map.
@@ -190,6 +195,19 @@ impl Totals {
         Self { scenario: scenario.to_owned(), ..Self::default() }
     }
 
+    /// The typed view of its figures.
+    pub fn measurements(&self) -> Measurements<'_> {
+        Measurements::read(self.figures.iter().map(|(id, total)| (*id, &total.figure)))
+    }
+
+    /// Adds what the survey of a program has found.
+    pub fn add_survey(&mut self, survey: &Survey) {
+        for (id, figure) in survey.figures() {
+            let added = FigureTotal { figure, seed: None };
+            self.figures.entry(id).and_modify(|total| total.add(&added)).or_insert(added);
+        }
+    }
+
     /// Whether the invariants had traffic to judge: a delivered message, admitted mail or, in a plan without honest
     /// messages, an attacker's.
     pub(crate) fn checked_traffic(&self) -> bool {
@@ -215,7 +233,7 @@ impl Totals {
     /// The settings that any of these runs changed or left unused, and the faults that reached their planned
     /// size in none of them.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        let mut adjustments = self.recorded_adjustments();
+        let mut adjustments = self.setup.adjustments.clone();
         for shortfall in self.measurements().fault_sizes.iter().filter_map(FaultSize::shortfall) {
             shortfall.merge_into(&mut adjustments);
         }

@@ -1,12 +1,15 @@
 //! Converts the outcome of one run to [`Totals`], which can then be merged with those of other seeds.
 
+use super::setup::Setup;
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::metrics::{TIMELINE, unmet_entries};
+use groundhog_sim::internal::metrics::unmet_entries;
+use groundhog_sim::internal::plan::swarm::Level;
+use groundhog_sim::internal::plan::{Fault, FaultKind, traffic};
+use groundhog_sim::metrics::TIMELINE;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::swarm::Level;
-use groundhog_sim::plan::{Adjustment, Fault, FaultKind, Plan, traffic};
+use groundhog_sim::plan::{Adjustment, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.
@@ -60,9 +63,16 @@ impl Totals {
             losses: outcome.losses.clone(),
             faults: faults_by_kind(plan, outcome),
             figures,
+            setup: Setup {
+                protection: plan.protection.static_id(),
+                is_fixed_plan: plan.is_fixed,
+                has_scripted_flood: plan.has_scripted("flood"),
+                ..Setup::default()
+            },
         };
-        totals.add_adjustments(run_adjustments(plan, outcome));
-        totals.record_origin(plan);
+        for adjustment in run_adjustments(plan, outcome) {
+            adjustment.merge_into(&mut totals.setup.adjustments);
+        }
         if completed_without_violation && !totals.checked_traffic() {
             totals.record_seed_without_delivery();
         }
@@ -137,7 +147,7 @@ fn remedy_for_missed_faults(
     let sections = &plan.protection.vocabulary().sections;
     let can_add_traffic = sections.iter().any(|section| section.name == traffic::SECTION.name)
         && traffic::receiver(plan).is_none()
-        && !plan.is_fixed();
+        && !plan.is_fixed;
     if can_add_traffic && 2 * effective_faults <= faults.len() {
         remedy += "; set traffic.rate_per_s=100 to aim faults at steady traffic";
     }

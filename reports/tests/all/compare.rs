@@ -35,6 +35,7 @@ fn measure_campaign(scenarios: &[(&str, &[Outcome])]) -> Vec<Measured> {
         exit: Exit::Passed,
         run: None,
         trace: None,
+        ..Report::default()
     };
     let folder = tempfile::tempdir().unwrap();
     write_final(folder.path(), &report).unwrap();

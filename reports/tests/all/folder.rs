@@ -4,11 +4,10 @@ use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
     with_run_report, write_final,
 };
-use groundhog_reports::{
-    Exit, FORMAT, Failure, Mark, Part, Place, Report, ReportError, SequenceDiagram, Step, Totals,
-};
+use groundhog_reports::internal::{Mark, Place, SequenceDiagram, Step};
+use groundhog_reports::{Exit, FORMAT, Failure, Part, Report, ReportError, Totals};
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::latency::Latency;
+use groundhog_sim::internal::latency::Latency;
 use groundhog_sim::metrics::THROUGHPUT;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -352,6 +351,7 @@ fn a_campaign_writes_its_verdicts_and_commands() {
         exit: Exit::Broken,
         run: None,
         trace: None,
+        ..Report::default()
     };
     write_final(folder.path(), &campaign).unwrap();
     let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
@@ -395,6 +395,7 @@ fn scenarios_whose_names_make_one_file_name_keep_their_own_files() {
         exit: Exit::Passed,
         run: None,
         trace: None,
+        ..Report::default()
     };
     write_final(folder.path(), &campaign).unwrap();
     // Each scenario has nine histogram files.

@@ -6,8 +6,8 @@ use crate::samples::{
 };
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
 use groundhog_sim::figures::{Figure, Shape};
+use groundhog_sim::internal::plan::swarm::Level;
 use groundhog_sim::outcome::{Cut, FaultSpan, Outcome};
-use groundhog_sim::plan::swarm::Level;
 use groundhog_sim::units::{FaultId, SimTime};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -163,8 +163,9 @@ fn summaries() -> [String; 2] {
         exit: Exit::Broken,
         run: None,
         trace: None,
+        ..Report::default()
     };
-    [run, groundhog_reports::summary_with_known(&campaign, &failures)]
+    [run, groundhog_reports::summary(&Report { known: &failures, ..campaign })]
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests the HTML report and charts of a capacity search (`groundhog size`).
 
-use groundhog_reports::sizing::{Metric, Search, SearchReport, Trial, Unit};
+use groundhog_reports::internal::sizing::{Metric, Search, SearchReport, Trial, Unit};
 use std::collections::BTreeMap;
 use std::fs;
 

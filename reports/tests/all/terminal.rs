@@ -23,7 +23,7 @@ const OPTIONS: TerminalOptions = TerminalOptions { width: 80, colour: false, ver
 fn run_summary(plan: &Plan, outcome: &Outcome, exit: Exit, options: TerminalOptions) -> String {
     let failure = Failure::new(exit, "streams/at-most-once", "twice");
     let failures = if exit == Exit::Passed { Vec::new() } else { vec![failure] };
-    with_run_report(plan, outcome, &failures, |report| terminal(report, options))
+    with_run_report(plan, outcome, &failures, |report| terminal(report, options, &Default::default()))
 }
 
 fn assert_fits(text: &str, width: usize) {
@@ -128,9 +128,10 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
         exit: Exit::Broken,
         run: None,
         trace: None,
+        ..Report::default()
     };
     assert_eq!(
-        terminal(&report, TerminalOptions { verbose: false, ..OPTIONS }),
+        terminal(&report, TerminalOptions { verbose: false, ..OPTIONS }, &Default::default()),
         "  regression cases        PASSED           57 of 57
   crash-mid-batch         FAILED           3 of 4 seeds passed
   a-scenario-with-a-very-long-name
@@ -139,9 +140,10 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
 FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
 "
     );
-    let narrow = terminal(&report, TerminalOptions { verbose: false, width: 40, ..OPTIONS });
+    let narrow =
+        terminal(&report, TerminalOptions { verbose: false, width: 40, ..OPTIONS }, &Default::default());
     assert!(narrow.contains("  crash-mid-batch\n    FAILED           3 of 4 seeds passed\n"), "{narrow}");
-    let text = terminal(&report, OPTIONS);
+    let text = terminal(&report, OPTIONS, &Default::default());
     assert_fits(&text, 80);
     assert!(text.contains("death/process/sender/directory-flush"), "{text}");
 }
@@ -176,7 +178,7 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
     let outcome = Outcome { deviations, ..passing_outcome(1) };
     let options = TerminalOptions { width: 100, verbose: false, ..OPTIONS };
     let check = |report: &Report<'_>, expected: &str| {
-        let text = terminal(report, options);
+        let text = terminal(report, options, &Default::default());
         assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");
         let folder = tempfile::tempdir().expect("a folder");
         // An interim report is enough, and omits the charts.

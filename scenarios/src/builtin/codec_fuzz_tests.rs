@@ -6,19 +6,19 @@ use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::internal::store::frame as record_file;
+use groundhog_engine::internal::store::name::FileName;
+use groundhog_engine::internal::streams::references::{ReceivedReferences, SentReferences};
 use groundhog_engine::receipts::{self, frame::Frame as ReceiptsFrame};
-use groundhog_engine::store::{frame as record_file, name::FileName};
 use groundhog_engine::streams::chunks::{Chunk, Envelope};
 use groundhog_engine::streams::evidence::ForkEvidence;
 use groundhog_engine::streams::inbox::HeldMail;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::Payload;
-use groundhog_engine::streams::references::{ReceivedReferences, SentReferences};
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::verify::Verifier;
 use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
-use groundhog_engine::{guard, streams};
 use std::fs;
 use std::path::Path;
 
@@ -149,9 +149,18 @@ fn fuzz_store_records() {
         // The values must not make any decoder panic.
         let accepted = [
             is_valid_file,
-            streams::record::decode(&bytes).is_ok(),
-            guard::record::decode(&bytes, guard::record::SEMANTICS, Bugs::NONE).is_some(),
-            guard::record::decode_own(&bytes, guard::record::SEMANTICS).is_some(),
+            groundhog_engine::internal::streams::record::decode(&bytes).is_ok(),
+            groundhog_engine::internal::guard::record::decode(
+                &bytes,
+                groundhog_engine::internal::guard::record::SEMANTICS,
+                Bugs::NONE,
+            )
+            .is_some(),
+            groundhog_engine::internal::guard::record::decode_own(
+                &bytes,
+                groundhog_engine::internal::guard::record::SEMANTICS,
+            )
+            .is_some(),
         ];
         accepted.contains(&true)
     });
@@ -162,14 +171,18 @@ fn fuzz_store_records() {
 fn fuzz_store_names() {
     let files = record_files();
     let mut keys = files.iter().filter_map(|file| record_file::prefix_key(file));
-    let key = keys.find(|key| streams::record::parse_storage_key(key).is_some()).unwrap();
+    let key = keys
+        .find(|key| groundhog_engine::internal::streams::record::parse_storage_key(key).is_some())
+        .unwrap();
     // This is the file name of a record. With the suffix `.p`, it names the marker of that record.
     let record_name = "ae515e0474d95205185eff6f197d2aa6175f591a";
     check_text(&[key, &Did([0xab; 20]).to_string(), record_name, &format!("{record_name}.p")], |text| {
-        let key = streams::record::parse_storage_key(text);
+        let key = groundhog_engine::internal::streams::record::parse_storage_key(text);
         if let Some((table, stream)) = &key {
             assert_eq!(
-                streams::record::parse_storage_key(&streams::record::storage_key(*table, stream)),
+                groundhog_engine::internal::streams::record::parse_storage_key(
+                    &groundhog_engine::internal::streams::record::storage_key(*table, stream)
+                ),
                 key
             );
         }

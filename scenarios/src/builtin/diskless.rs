@@ -4,9 +4,7 @@
 use crate::error::Result;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
-use groundhog_engine::host::disk::{
-    DiskAnswer, DiskError, DiskErrorKind, DiskRequest, FileHandle, FileRequest,
-};
+use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskRequest, FileHandle};
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::{Host, Machine, Unscheduled};
 use groundhog_engine::units::{MonotonicNs, WallMs};
@@ -73,21 +71,13 @@ impl Machine for DisklessMachine {
             DiskRequest::Open { path } => {
                 Err(DiskError { kind: DiskErrorKind::NotFound, operation: "open", path })
             }
-            DiskRequest::Create { .. } | DiskRequest::LockDirectory { .. } => {
+            DiskRequest::Create { .. } | DiskRequest::OpenWith { .. } | DiskRequest::LockDirectory { .. } => {
                 Ok(DiskAnswer::File(FileHandle(1)))
             }
             DiskRequest::List { .. } => Ok(DiskAnswer::Entries(Vec::new())),
             _ => Ok(DiskAnswer::Done),
         };
         Box::pin(ready(answer))
-    }
-
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let answer = match request {
-            FileRequest::OpenWith { .. } => DiskAnswer::File(FileHandle(1)),
-            _ => DiskAnswer::Done,
-        };
-        Box::pin(ready(Ok(answer)))
     }
 
     fn close(&self, _: FileHandle) {}

@@ -14,8 +14,8 @@ mod state;
 pub mod store;
 pub mod streams;
 
-use groundhog_reports::timeline::{Caption, SequenceNumbers};
-use groundhog_sim::ledger::observer::Line;
+use groundhog_reports::internal::timeline::{Caption, SequenceNumbers};
+use groundhog_sim::internal::ledger::observer::Line;
 
 /// Gives `runner`, which must not import this module, the captions of the built-in protections' events and the
 /// descriptions of their tables.

@@ -12,9 +12,11 @@ use crate::process::registration::REGISTERED;
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Comparison, Incident};
 use clap::Args;
-use groundhog_reports::{Exit, table};
-use groundhog_sim::metrics::{EFFECT_PREFIX, stored::STAGES_PREFIX};
-use groundhog_sim::plan::script;
+use groundhog_reports::Exit;
+use groundhog_reports::internal::table;
+use groundhog_sim::internal::metrics::EFFECT_PREFIX;
+use groundhog_sim::internal::metrics::stored::{RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_sim::internal::plan::script;
 use std::collections::BTreeMap;
 
 /// The column at which the text after a label starts.
@@ -79,7 +81,7 @@ impl<'t> Index<'t> {
         }
         let name = if name.starts_with(STAGES_PREFIX) { "time spent" } else { name };
         let name = name.strip_prefix(EFFECT_PREFIX).unwrap_or(name);
-        let name = crate::compat::topic_of_figure(name);
+        let name = topic_of_figure(name);
         let name = if name.starts_with("remembers.") { "remembers" } else { name };
         // The fields of a script are described with its kinds.
         let is_field = name.split('.').next() == Some(script::SECTION) && self.look_up(name).is_none();
@@ -156,4 +158,10 @@ fn describe_incident(incident: &Incident) -> Result<String> {
         table(&head, &rows, width),
         wrapped(source, width, LABEL_WIDTH),
     ))
+}
+
+/// The term that explains a stored figure, or else its id.
+fn topic_of_figure(id: &str) -> &str {
+    let topics = [(REMOVAL_PREFIX, "experiment"), (RANGE_PREFIX, "recovery")];
+    topics.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map_or(id, |(_, topic)| topic)
 }

@@ -10,7 +10,6 @@ use crate::process::print::text::{self, wrapped};
 use crate::runner::exit::print_answer;
 use clap::Args;
 use groundhog_reports::Exit;
-use groundhog_sim::protections;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -187,7 +186,8 @@ fn topics_json(kinds: &[Kind]) -> String {
 fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
     let mut entry = serde_json::json!({ "name": term.name, "about": term.about });
     if kind == Kind::Coverage
-        && let Some(point) = protections::coverage().into_iter().find(|point| point.id == term.name)
+        && let Some(point) =
+            groundhog_sim::internal::protections::coverage().into_iter().find(|point| point.id == term.name)
     {
         entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
         entry["due_in_1000_swarm_seeds"] =

@@ -19,8 +19,7 @@ mod size;
 use crate::builtin::store;
 #[cfg(feature = "builtin")]
 use crate::builtin::streams::bench::admissions;
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
 use crate::input::catalogue::CATALOGUE;
 use crate::nightly;
 use crate::nightly::commands::{baseline, compare, corpus, history, merge, random_settings, self_test};
@@ -28,9 +27,8 @@ use crate::process::invocation;
 use crate::process::print::text;
 use crate::reproduction::{plan, replay, run, shrink, sweep};
 use crate::runner::campaign::check;
-use crate::runner::diagnosis;
 use crate::runner::exit::{print_answer, print_failures};
-use crate::runner::options;
+use crate::runner::{diagnosis, options};
 #[cfg(feature = "builtin")]
 use bench::Bench;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -58,8 +56,9 @@ Try this first:
 /// Help is wrapped to this many columns even in a wider terminal.
 const MAX_HELP_WIDTH: usize = 100;
 
-static VERSION: LazyLock<String> =
-    LazyLock::new(|| format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::executor::NAME));
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::internal::executor::NAME)
+});
 
 /// Deterministic simulation and chaos testing for replay protection.
 #[derive(Parser)]

@@ -3,8 +3,7 @@
 use crate::input::scenario_file::Setting;
 use crate::words::spelling::nearest;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::protections;
-use groundhog_sim::run::Nondeterminism;
+use groundhog_sim::internal::run::Nondeterminism;
 
 /// An error message for an unknown `name`, which suggests the nearest of `names`. `kind` is the noun for what
 /// was expected, such as `bug`.
@@ -26,7 +25,7 @@ pub fn unknown_name_error_in<'n>(
 
 /// Parses the id of an invariant.
 pub fn parse_invariant(id: &str) -> Result<String, String> {
-    let ids = || protections::invariants().into_iter().map(|invariant| invariant.id);
+    let ids = || groundhog_sim::internal::protections::invariants().into_iter().map(|invariant| invariant.id);
     ids()
         .find(|known| *known == id)
         .map(str::to_owned)
@@ -35,8 +34,9 @@ pub fn parse_invariant(id: &str) -> Result<String, String> {
 
 /// Parses the id of an injected bug.
 pub fn parse_bug(id: &str) -> Result<Bug, String> {
-    protections::bug(id)
-        .ok_or_else(|| unknown_name_error("bug", id, protections::bugs().iter().map(|bug| bug.id())))
+    groundhog_sim::internal::protections::bug(id).ok_or_else(|| {
+        unknown_name_error("bug", id, groundhog_sim::internal::protections::bugs().iter().map(|bug| bug.id()))
+    })
 }
 
 /// Parses the value of `--plant`: a kind of nondeterminism to inject, to test the determinism check.

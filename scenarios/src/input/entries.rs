@@ -1,9 +1,9 @@
 //! The kinds of script entry of all protections, for `groundhog explain` and the manual.
 
 use crate::process::registration::documented_protections;
-use groundhog_sim::plan::script::{self, EntryKind, Field, FieldType, Omitted, Role};
-use groundhog_sim::quantity::Unit;
-use groundhog_sim::words::time;
+use groundhog_sim::internal::plan::script::{self, EntryKind, Field, FieldType, Omitted, Role};
+use groundhog_sim::internal::quantity::Unit;
+use groundhog_sim::internal::words::time;
 
 /// A kind of entry and the protections that have it.
 pub struct SharedKind {

@@ -2,8 +2,9 @@
 
 use crate::input::catalogue::{CATALOGUE, STARTER};
 use crate::process::registration::documented_protections;
-use groundhog_sim::external;
-use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_sim::internal::external;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::plan::{Draw, Key, Scenario};
 use groundhog_sim::protection::Protected;
 use std::collections::BTreeSet;
 use toml::de::DeTable;
@@ -99,7 +100,7 @@ pub fn of_starter() -> Vec<String> {
 /// Describes the legal values of a key.
 pub fn describe_range(key: &Key) -> String {
     let min = key.format(*key.range.start());
-    match key.notation() {
+    match key.notation {
         Notation::Words(words) => words.join(" or "),
         Notation::Text => "text".to_owned(),
         _ if *key.range.end() == i64::MAX => format!("{min} or more"),

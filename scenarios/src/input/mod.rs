@@ -10,6 +10,7 @@ pub mod fuzz;
 pub mod keys;
 #[cfg_attr(not(feature = "builtin"), allow(dead_code, reason = "only `judge` uses all of it"))]
 pub mod logs;
+pub mod plan_file;
 pub mod scenario_file;
 pub mod small_limits;
 pub mod steady_state;

@@ -2,9 +2,10 @@
 //! size it would never reach.
 
 use crate::input::scenario_file::conflict;
-use groundhog_sim::plan::keys::LINKS;
-use groundhog_sim::plan::keys::streams::LANES;
-use groundhog_sim::plan::{Dice, Draw, Key, Scenario};
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::internal::plan::keys::LINKS;
+use groundhog_sim::internal::plan::keys::streams::LANES;
+use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::num::NonZeroU64;
 
 const SMALL_VALUES: [i64; 4] = [1, 2, 3, 8];

@@ -7,14 +7,13 @@ use crate::input::scenario_file::Setting;
 use crate::requirements::column::{Aggregate, Unit};
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, can_bind};
-use groundhog_reports::simulated;
-use groundhog_sim::metrics::UTILISATION;
-use groundhog_sim::plan::cycles::{Cycle, Load, Reach};
-use groundhog_sim::plan::keys::streams::{MAIL, RING};
-use groundhog_sim::plan::keys::{TIME, TRAFFIC};
-use groundhog_sim::plan::script::{Role, Script, ScriptEntry};
-use groundhog_sim::plan::series::{Series, fitted_duration_us};
-use groundhog_sim::plan::traffic::log::Log;
+use groundhog_reports::internal::simulated;
+use groundhog_sim::internal::metrics::UTILISATION;
+use groundhog_sim::internal::plan::cycles::{Cycle, Load, Reach};
+use groundhog_sim::internal::plan::keys::streams::{MAIL, RING};
+use groundhog_sim::internal::plan::keys::{TIME, TRAFFIC};
+use groundhog_sim::internal::plan::script::{Role, ScriptEntry};
+use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
 
 /// The most messages that a run is lengthened to. Only the user can ask for more.
@@ -151,7 +150,7 @@ fn missing_own_length(cycle: &Cycle, load: &Load<'_>) -> Option<Setting> {
 /// Whether the scenario has a script. Its times are fixed, so a longer warm-up would hide its entries, and a longer
 /// measured time would dilute them.
 pub fn has_script(scenario: &Scenario) -> bool {
-    !Script::of(scenario).is_empty()
+    !scenario.script.is_empty()
 }
 
 /// Whether a miss in any part of a run, including its warm-up, is a miss of the whole run.
@@ -163,7 +162,7 @@ pub fn cannot_be_diluted(check: &Check) -> bool {
 /// The slowest cycle that still fills when the last entry of a script begins, and the warm-up in milliseconds that
 /// covers it.
 pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'static str, u64)> {
-    let mut entries = Script::of(scenario).entries;
+    let mut entries = scenario.script.entries.clone();
     entries.retain(|entry| !matches!(entry.kind.role, Role::Clock));
     let start_us = |entry: &ScriptEntry| entry.values.get("at_us").map_or(0, |draws| draws[0].bounds().1);
     let last_start_ms = entries.iter().map(start_us).max()?.unsigned_abs() / 1_000;
@@ -257,7 +256,7 @@ fn mail_drain_ms(load: &Load<'_>) -> f64 {
     if load.value(&MAIL.lifetime_ms) <= 0.0 {
         return 0.0;
     }
-    let mut entries = Script::of(load.scenario()).entries;
+    let mut entries = load.scenario().script.entries.clone();
     entries.retain(|entry| entry.kind.name == "mail-taking");
     let scripted_us =
         entries.iter().filter_map(|entry| Some(entry.values.get("after_us")?[0].bounds().1 as f64));
@@ -275,7 +274,7 @@ fn mail_drain_ms(load: &Load<'_>) -> f64 {
 /// The warm-up that repeats a log until the gauges of `checks` have settled, if it is too short for that and longer
 /// runs are affordable. A store, for example, grows until its replay windows are full.
 pub fn log_warmup_for_gauges(scenario: &Scenario, checks: &[Check]) -> Option<Setting> {
-    let play_ms = Log::of(scenario)?.length_us / 1_000;
+    let play_ms = scenario.log.as_ref()?.length_us / 1_000;
     let load = Load::of(scenario);
     let mut cycles = scenario.protection.cycles(&load);
     cycles.retain(|cycle| checks.iter().any(|check| follows(&check.column.name, cycle)));
@@ -352,7 +351,7 @@ pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option
 pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
     let load = &measured_load(scenario, metrics);
     let given = Lengths::of(load);
-    if let Some(log) = Log::of(scenario) {
+    if let Some(log) = scenario.log.as_ref() {
         let play_ms = log.length_us / 1_000;
         let before_last_play_ms = given.whole_ms() as u64 - play_ms;
         let cycle = *cycles_beyond_play(scenario, play_ms)

@@ -2,8 +2,8 @@
 
 use crate::input::{entries, keys, scenario_file};
 use crate::process::registration::documented_protections;
+use groundhog_sim::internal::plan::script::{EntryKind, Field, REPEAT, REPEAT_EVERY};
 use groundhog_sim::invariants::InvariantKind;
-use groundhog_sim::plan::script::{EntryKind, Field, REPEAT, REPEAT_EVERY};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

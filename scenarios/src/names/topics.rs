@@ -9,9 +9,10 @@ use crate::names::behaviours;
 use crate::process::invocation::command;
 use crate::process::registration::REGISTERED;
 use groundhog_engine::bugs::Bug;
+use groundhog_sim::internal::protections::detected_by;
+use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{About, Deviation, InvariantKind};
-use groundhog_sim::protections::{self, detected_by};
-use groundhog_sim::run::Nondeterminism;
+use groundhog_sim::protections;
 
 /// All names of one topic, in declaration order.
 pub fn all(kind: Kind) -> Vec<Term> {
@@ -30,23 +31,26 @@ pub fn all(kind: Kind) -> Vec<Term> {
             questions().iter().map(|entry| new_term(entry.name, &entry.about(), answered_by(entry))).collect()
         }
         Kind::Invariants => {
-            let invariants = protections::invariants();
+            let invariants = groundhog_sim::internal::protections::invariants();
             let term =
                 |invariant: &About| new_term(invariant.id, invariant.states, invariant_details(invariant));
             invariants.iter().map(term).collect()
         }
-        Kind::Bugs => {
-            protections::bugs().iter().map(|bug| new_term(bug.id(), bug.summary, bug_details(*bug))).collect()
-        }
+        Kind::Bugs => groundhog_sim::internal::protections::bugs()
+            .iter()
+            .map(|bug| new_term(bug.id(), bug.summary, bug_details(*bug)))
+            .collect(),
         Kind::Behaviours => behaviours::all()
             .iter()
             .map(|behaviour| new_term(&behaviour.name, &behaviour.about, behaviour.details()))
             .collect(),
         Kind::Coverage => {
-            let coverage = protections::coverage();
+            let coverage = groundhog_sim::internal::protections::coverage();
             coverage.iter().map(|point| new_term(point.id, point.says, coverage_details(point))).collect()
         }
-        Kind::Deviations => protections::deviations().iter().map(deviation_term).collect(),
+        Kind::Deviations => {
+            groundhog_sim::internal::protections::deviations().iter().map(deviation_term).collect()
+        }
         Kind::Faults => fault_terms(),
         Kind::Keys => key_terms(),
         Kind::Plants => {
@@ -148,7 +152,8 @@ pub(super) fn invariant_details(invariant: &About) -> Vec<(&'static str, String)
         let (outcome, mechanism) = detected_by(**bug);
         outcome == invariant.id || mechanism == Some(invariant.id)
     };
-    let bugs: Vec<&str> = protections::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
+    let bugs: Vec<&str> =
+        groundhog_sim::internal::protections::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
     let mut details = vec![("reads", reads.to_owned())];
     if !bugs.is_empty() {
         details.push(("detects", bugs.join(", ")));

@@ -18,7 +18,8 @@ use crate::runner::simulate::RunSettings;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
 use crate::runner::triage::Phase;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::{Exit, Failure, Part, exit, first_of};
+use groundhog_reports::internal::first_of;
+use groundhog_reports::{Exit, Failure, Part, exit};
 use std::sync::Arc;
 use std::time::Duration;
 

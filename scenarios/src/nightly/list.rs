@@ -1,8 +1,7 @@
 //! Builds or reads the seed list of a nightly run, which fixes its work in advance.
 
 use super::{Arguments, time_limit};
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
 use crate::input::durations::YEAR;
 use crate::input::targets::Target;
 use crate::process::print::text;
@@ -10,9 +9,9 @@ use crate::runner::backlog::Backlog;
 use crate::runner::options::check_seed_range;
 use crate::runner::results::history_file::History;
 use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY};
-use groundhog_reports::first_of;
-use groundhog_reports::history::NightlyRun;
-use groundhog_reports::input::read_text;
+use groundhog_reports::internal::first_of;
+use groundhog_reports::internal::history::NightlyRun;
+use groundhog_reports::internal::input::read_text;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

@@ -24,8 +24,7 @@ mod schedule;
 mod seeds;
 mod sweeps;
 
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
 use crate::input::arguments::parse_bug;
 use crate::input::catalogue::{CATALOGUE, plans, scenario_of};
 use crate::input::durations::parse_real_time;
@@ -38,10 +37,8 @@ use crate::runner::baselines::Baselines;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus};
-use crate::runner::exit::check_replaceable;
-use crate::runner::exit::claim_folder;
-use crate::runner::options::Folders;
-use crate::runner::options::Jobs;
+use crate::runner::exit::{check_replaceable, claim_folder};
+use crate::runner::options::{Folders, Jobs};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
@@ -52,8 +49,7 @@ use case_sweeps::SweptCase;
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, RunFolder};
-use groundhog_sim::plan::Dice;
-use groundhog_sim::protections;
+use groundhog_sim::internal::plan::Dice;
 use list::{List, load_seed_list};
 use phases::Worker;
 use resume::{requested_shard_set, should_resume};
@@ -317,7 +313,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));
     let swept_cases = corpus.cases.iter().filter_map(SweptCase::new).collect();
     corpus.cases = shard.select(&corpus.cases);
-    let mut self_test_bugs = protections::bugs();
+    let mut self_test_bugs = groundhog_sim::internal::protections::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
     self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
     // Only the command with the built-in protections has plans.

@@ -21,12 +21,11 @@ use crate::process::print::text;
 use crate::runner::backlog::Backlog;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Monitor, run_with_watcher};
-use crate::runner::corpus;
 use crate::runner::results::{Results, reruns};
 use crate::runner::seed_list::NightlySpec;
 use crate::runner::simulate::RunSettings;
-use crate::runner::slowdowns;
-use groundhog_reports::{one_line, real};
+use crate::runner::{corpus, slowdowns};
+use groundhog_reports::internal::{one_line, real};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 

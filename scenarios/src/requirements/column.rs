@@ -10,9 +10,10 @@ use super::scope::{Quantity, ScopedMetric, is_latency};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
 use crate::words::spelling::nearest;
-use groundhog_reports::{duration, measurement, simulated};
-use groundhog_sim::metrics::{EFFECT_PREFIX, LOCKOUT, MAIL_CLASS};
-use groundhog_sim::plan::script;
+use groundhog_reports::internal::{duration, measurement, simulated};
+use groundhog_sim::internal::metrics::{EFFECT_PREFIX, LOCKOUT};
+use groundhog_sim::internal::plan::script;
+use groundhog_sim::metrics::MAIL_CLASS;
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -270,7 +271,7 @@ fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
             let documented =
                 documented_protections().iter().flat_map(|protection| &protection.vocabulary().deviations);
             names.extend(
-                groundhog_sim::protections::deviations()
+                groundhog_sim::internal::protections::deviations()
                     .iter()
                     .chain(documented)
                     .map(|deviation| deviation.id),

@@ -4,9 +4,10 @@ use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
 use super::requirement::{Check, Requirement, Side};
 use super::scope::ScopedTotal;
-use groundhog_reports::{Totals, count, counted};
-use groundhog_sim::metrics::RECOVERY;
-use groundhog_sim::program::Survey;
+use groundhog_reports::Totals;
+use groundhog_sim::internal::metrics::RECOVERY;
+use groundhog_sim::internal::program::Survey;
+use groundhog_sim::internal::words::{count, counted};
 
 const NEVER_COUNTED: &str = "never counted";
 

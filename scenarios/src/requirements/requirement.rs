@@ -6,9 +6,9 @@
 use super::column::{Aggregate, Column, NS_PER_MS, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
 use super::scope::ScopedMetric;
-use groundhog_sim::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
-use groundhog_sim::program::RequiredMemory;
-use groundhog_sim::quantity::{self, Number, QuantityError};
+use groundhog_sim::internal::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
+use groundhog_sim::internal::program::RequiredMemory;
+use groundhog_sim::internal::quantity::{self, Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. `=` is another spelling of `==`.
@@ -101,7 +101,7 @@ pub struct Requirement {
 
 impl Requirement {
     pub fn needs_survey(&self) -> bool {
-        self.metric.figure_id() == groundhog_sim::program::Survey::METRIC
+        self.metric.figure_id() == groundhog_sim::internal::program::Survey::METRIC
     }
 
     /// If it requires a program to remember for some time or through some packets: the least that meets it.

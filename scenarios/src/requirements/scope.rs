@@ -3,9 +3,10 @@
 //! They are computed from the same records as `messages.csv`, which a run keeps only if it has such a metric.
 
 use super::metrics::is_named;
-use groundhog_sim::latency::{LADDER, Latency};
-use groundhog_sim::metrics::{FailureKind, MessageLog, MessageRecord, REFUSED_MESSAGES};
-use groundhog_sim::quantity::{Number, Unit, parse_duration};
+use groundhog_sim::internal::latency::{LADDER, Latency};
+use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord};
+use groundhog_sim::internal::quantity::{Number, Unit, parse_duration};
+use groundhog_sim::metrics::REFUSED_MESSAGES;
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
 

@@ -6,7 +6,7 @@ use super::scope::ScopedMetric;
 use crate::input::arguments::parse_setting;
 use crate::input::targets;
 use groundhog_reports::Totals;
-use groundhog_sim::metrics::Removal;
+use groundhog_sim::internal::metrics::Removal;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run_recorded};
 

@@ -5,9 +5,10 @@
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
 use groundhog_reports::Totals;
-use groundhog_sim::metrics::Bottleneck;
+use groundhog_sim::internal::metrics::Bottleneck;
+use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Plan, Resource};
+use groundhog_sim::plan::Plan;
 
 /// A smaller gain can come from a mere change of the timing.
 const MIN_GAIN: f64 = 1.05;
@@ -40,7 +41,7 @@ pub fn add_if_overloaded(plan: &Plan, outcome: &mut Outcome, run: impl Fn(&Plan)
     };
     let measure_all = |variants: Vec<Plan>| variants.into_iter().map(measure).collect();
     if let Some(bottleneck) = find(plan, &metrics(plan, outcome), &[], &Resource::ALL, measure_all) {
-        bottleneck.store(outcome);
+        bottleneck.store(&mut outcome.figures);
     }
 }
 

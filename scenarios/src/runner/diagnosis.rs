@@ -3,7 +3,7 @@
 
 use crate::process::external;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::external::{Diagnosis, diagnose, split_abort_reason};
+use groundhog_sim::internal::external::{Diagnosis, diagnose, split_abort_reason};
 use groundhog_sim::invariants::Explanation as FaultRecord;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;

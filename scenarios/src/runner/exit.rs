@@ -11,10 +11,10 @@ use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher
 use crate::runner::explanation::{KNOWN_SINCE, SAME_CAUSE};
 use crate::runner::shrinking::folder_of;
 use crate::runner::violation_output::{featured_violation, take_case};
-use groundhog_reports::timeline::fits;
-use groundhog_reports::{
-    Exit, FORMAT, Failure, RunFolder, SequenceDiagram, block, counted, exit, known_block,
-};
+use groundhog_reports::internal::timeline::fits;
+use groundhog_reports::internal::{SequenceDiagram, known_block};
+use groundhog_reports::{Exit, FORMAT, Failure, RunFolder, block, exit};
+use groundhog_sim::internal::words::counted;
 use groundhog_sim::plan::Plan;
 use serde_json::{Value, json};
 use std::fmt::Display;

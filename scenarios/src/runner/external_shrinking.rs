@@ -14,13 +14,14 @@ use crate::runner::campaign::signals;
 use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::RunSettings;
-use groundhog_sim::explore::shrink::{
+use groundhog_sim::internal::explore::shrink::{
     CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_with_hints,
 };
-use groundhog_sim::external::{OperationLog, with_short_wait};
+use groundhog_sim::internal::external::{OperationLog, with_short_wait};
+use groundhog_sim::internal::run::plan_without_excuses;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{RunError, plan_without_excuses};
+use groundhog_sim::run::RunError;
 use std::fmt;
 use std::sync::Arc;
 

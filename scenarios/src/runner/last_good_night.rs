@@ -6,9 +6,9 @@
 use crate::input::scenario_file::profile;
 use crate::input::targets::{self, Target};
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::hex;
+use groundhog_reports::internal::hex;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::plan::keys::TRAFFIC;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;

@@ -18,6 +18,7 @@ pub mod judge;
 pub mod last_good_night;
 pub mod node_state;
 pub mod noise;
+pub mod older_build;
 pub mod options;
 pub mod random_settings;
 pub mod recording;

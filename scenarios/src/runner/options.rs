@@ -11,8 +11,8 @@ use crate::input::targets::{self, Target};
 use crate::runner::shrinking::{self, Budget};
 use clap::{Arg, ArgMatches, Args};
 use groundhog_engine::bugs::Bug;
+use groundhog_sim::internal::run::POLL_BUDGET;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::POLL_BUDGET;
 use std::path::PathBuf;
 
 /// The `--corpus` option.

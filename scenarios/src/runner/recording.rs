@@ -6,9 +6,9 @@
 use crate::runner::explanation::{Evidence, Explanation};
 use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs, simulate, simulate_recorded};
 use groundhog_reports::Trace;
-use groundhog_sim::external::OperationLog;
-use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::metrics::MessageLog;
+use groundhog_sim::internal::external::OperationLog;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;

@@ -3,13 +3,14 @@
 //! [`simulate`] returns only the outcome. The `gather` functions also pass each event, as a [`Line`] of the
 //! timeline, to a callback that accumulates a value, such as a sequence diagram.
 
+use groundhog_sim::internal::ledger::observer::{Line, Sink};
+use groundhog_sim::internal::metrics::{MessageLog, Tolerance};
+use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
-use groundhog_sim::ledger::observer::{Line, Sink};
-use groundhog_sim::metrics::{MessageLog, Tolerance};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{self, Nondeterminism, RunError, RunOptions};
+use groundhog_sim::run::{self, RunError, RunOptions};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 

@@ -4,15 +4,14 @@ use super::confirmation::{has_flat_traffic, has_traffic};
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use crate::input::steady_state::has_script;
 use crate::requirements::metrics::Metrics;
-use groundhog_sim::external::has_retrying_senders;
-use groundhog_sim::metrics::FaultSize;
-use groundhog_sim::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
-use groundhog_sim::plan::keys::{CLOCKS, TRAFFIC};
-use groundhog_sim::plan::script::Script;
-use groundhog_sim::plan::series::Series;
-use groundhog_sim::plan::traffic::log::{Log, Resolution};
+use groundhog_sim::internal::external::has_retrying_senders;
+use groundhog_sim::internal::metrics::FaultSize;
+use groundhog_sim::internal::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
+use groundhog_sim::internal::plan::keys::{CLOCKS, TRAFFIC};
+use groundhog_sim::internal::plan::series::Series;
+use groundhog_sim::internal::plan::traffic::log::{Log, Resolution};
+use groundhog_sim::internal::protection::Content;
 use groundhog_sim::plan::{Draw, Scenario};
-use groundhog_sim::protection::Content;
 
 const NS_PER_MS: u128 = 1_000_000;
 
@@ -94,8 +93,8 @@ fn describe_retries(scenario: &Scenario) -> Option<String> {
 fn describe_traffic(scenario: &Scenario, metrics: &Metrics) -> Vec<String> {
     let measured_ms = (metrics.measured_s * 1e3).round() as u128;
     let measured_time = exact_time(measured_ms * NS_PER_MS);
-    let mut sentences = match Log::of(scenario) {
-        Some(log) => describe_log(scenario, &log),
+    let mut sentences = match scenario.log.as_ref() {
+        Some(log) => describe_log(scenario, log),
         None => vec![describe_arrivals(scenario).to_owned()],
     };
     for series in Series::all(scenario) {
@@ -144,7 +143,7 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
 }
 
 fn has_bursts(scenario: &Scenario) -> bool {
-    Script::of(scenario).has_kind("send") || max_value(scenario, LOAD.bursts.path) > 0
+    scenario.script.has_kind("send") || max_value(scenario, LOAD.bursts.path) > 0
 }
 
 fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {

@@ -10,10 +10,10 @@ use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::{Check, can_bind};
 use crate::runner::bottleneck::LANE_WINDOW;
 use crate::sizing::search::Phase;
-use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::plan::Resource;
-use groundhog_sim::plan::keys::streams::MAIL;
+use groundhog_sim::internal::plan::Resource;
+use groundhog_sim::internal::plan::keys::streams::MAIL;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::protection::Usage;
 
 /// Goodput is mentioned if it is below this share of the offered rate.

@@ -11,11 +11,11 @@ use crate::requirements::column::Unit;
 use crate::requirements::requirement::Check;
 use crate::sizing::batches::{Batch, WARMUPS_FOR_BATCHES};
 use crate::sizing::sequential::LARGE_RUN_MESSAGES;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::keys::streams::MAIL;
-use groundhog_sim::plan::series::{Series, fitted_duration_us};
-use groundhog_sim::plan::traffic::AMOUNT_KEYS;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::MAIL;
+use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
+use groundhog_sim::internal::plan::traffic::AMOUNT_KEYS;
 use groundhog_sim::plan::{Key, Scenario};
 
 const WARMUP_KEY: &Key = &TRAFFIC.warmup_ms;

@@ -5,11 +5,11 @@ use super::experiment::{max_value, scenario_of};
 use crate::input::scenario_file::Setting;
 use crate::input::targets::{self, Target};
 use crate::requirements::requirement::Requirement;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::protection::{Content, Driver, Filler};
 use groundhog_sim::metrics::FOOTPRINT;
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::traffic::log::Log;
-use groundhog_sim::protection::{Content, Driver, Filler, Limit};
+use groundhog_sim::protection::Limit;
 
 /// Why a requirement is not judged, as a clause.
 pub const OBJECTION: &str = "the log names no senders, and the result depends on them; name their column with \
@@ -18,7 +18,7 @@ pub const OBJECTION: &str = "the log names no senders, and the result depends on
 /// Whether neither the log nor the user has chosen the senders of the scenario `name`. Those of a file describe the
 /// file's own load. `is_set` takes the path of a key, and returns whether the command line sets it.
 pub fn are_used(name: &str, scenario: &Scenario, is_set: impl Fn(&str) -> bool) -> bool {
-    if Log::of(scenario).is_none_or(|log| log.senders.is_some()) || is_set(TRAFFIC.senders.path) {
+    if scenario.log.as_ref().is_none_or(|log| log.senders.is_some()) || is_set(TRAFFIC.senders.path) {
         return false;
     }
     // A log overwrites the key, so only the scenario without it shows whether the file sets it.

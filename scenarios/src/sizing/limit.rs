@@ -4,9 +4,10 @@ use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::levels::{History, Series};
+use groundhog_sim::internal::protection::{Content, Facts, LimitRefusal, Zero};
 use groundhog_sim::metrics::Gauge;
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::protection::{Content, Facts, Limit, LimitRefusal, Usage, Zero};
+use groundhog_sim::protection::{Limit, Usage};
 
 /// A needed value is at least this far above the peak.
 pub const HEADROOM_PERCENT: u64 = 25;

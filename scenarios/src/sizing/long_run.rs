@@ -6,10 +6,10 @@ use super::experiment::{key_of, max_value};
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state::{self, Lengths};
 use crate::requirements::requirement::Check;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::keys::streams::MAIL;
-use groundhog_sim::plan::series::{Series, fitted_duration_us};
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::MAIL;
+use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// The default for `--long-run`.

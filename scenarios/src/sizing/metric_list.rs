@@ -7,9 +7,10 @@ use crate::names::{self, Term};
 use crate::process::print::text;
 use crate::requirements::column::{Column, Selector};
 use crate::requirements::metrics::{Metric, Metrics};
-use groundhog_reports::{count, labelled};
+use groundhog_reports::internal::labelled;
 use groundhog_sim::cases::{CHECKED, SKIPPED};
-use groundhog_sim::metrics::EFFECT_PREFIX;
+use groundhog_sim::internal::metrics::EFFECT_PREFIX;
+use groundhog_sim::internal::words::count;
 
 const LABEL_WIDTH: usize = 32;
 

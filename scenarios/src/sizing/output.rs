@@ -12,7 +12,8 @@ use crate::process::print::text;
 use crate::requirements::column::{Column, Unit};
 use crate::requirements::requirement::Check;
 use crate::sizing::search::Phase;
-use groundhog_reports::{Exit, Failure, ReportError, csv, labelled, table, write_files};
+use groundhog_reports::internal::{csv, labelled, table, write_files};
+use groundhog_reports::{Exit, Failure, ReportError};
 use std::collections::BTreeSet;
 use std::path::Path;
 

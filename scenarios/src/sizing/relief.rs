@@ -8,8 +8,9 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::runner::bottleneck::{self, LANE_WINDOW};
 use crate::sizing::search::{Boundary, Finding};
-use groundhog_sim::metrics::UTILISATION;
-use groundhog_sim::plan::{Plan, Resource};
+use groundhog_sim::internal::metrics::UTILISATION;
+use groundhog_sim::internal::plan::Resource;
+use groundhog_sim::plan::Plan;
 
 /// At this utilisation, a message waits for a resource about as long as it then uses it.
 const BUSY_PERCENT: u64 = 50;

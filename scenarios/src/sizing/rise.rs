@@ -3,11 +3,11 @@
 use super::experiment::max_value;
 use super::limit::{FLOOR, PEER_AGE, POOL, Rise, SLOTS, SizedLimit, find, sender_table};
 use groundhog_engine::guard::CLEANUP_MS;
-use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
+use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::traffic::log::{Log, scaled};
+use groundhog_sim::internal::protection::Content;
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::traffic::log::{Log, scaled};
-use groundhog_sim::protection::Content;
 
 /// The new senders of a log are counted in this many steps.
 const STEPS: u64 = 64;
@@ -20,10 +20,10 @@ const NOISE_DIVISOR: u64 = 20;
 
 /// Sets the rise of each limit whose use is still rising at the end of the scenario's log.
 pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
-    let Some(log) = Log::of(scenario) else { return };
+    let Some(log) = scenario.log.as_ref() else { return };
     let length_s = log.length_us as f64 / 1e6;
     let sender_lifetime_s = sender_lifetime_s(limits);
-    let new_senders = sender_lifetime_s.and_then(|lifetime_s| new_senders(&log, lifetime_s));
+    let new_senders = sender_lifetime_s.and_then(|lifetime_s| new_senders(log, lifetime_s));
     // Until the first sender is forgotten, the tables hold every sender so far.
     let filling = new_senders.filter(|rise| rise.from_s < rise.until_s);
     let cycles = scenario.protection.cycles(&Load::of(scenario));
@@ -53,7 +53,7 @@ pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
 }
 
 pub fn elapsed(time_s: f64) -> String {
-    groundhog_reports::simulated((time_s * 1e3) as u64)
+    groundhog_reports::internal::simulated((time_s * 1e3) as u64)
 }
 
 /// How long a silent sender is remembered, if the protection remembers senders.

@@ -5,10 +5,10 @@ use crate::sizing::search::Phase;
 use crate::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
 };
-use groundhog_sim::plan::keys::{NETWORK, TRAFFIC};
-use groundhog_sim::plan::script::{Role, Script};
-use groundhog_sim::plan::series::Series;
-use groundhog_sim::plan::traffic::log::{Log, Resolution};
+use groundhog_sim::internal::plan::keys::{NETWORK, TRAFFIC};
+use groundhog_sim::internal::plan::script::Role;
+use groundhog_sim::internal::plan::series::Series;
+use groundhog_sim::internal::plan::traffic::log::{Log, Resolution};
 use groundhog_sim::plan::{Draw, Scenario};
 
 /// Even gaps can differ by this much in a log of milliseconds.
@@ -35,7 +35,7 @@ pub struct Randomness {
 impl Randomness {
     pub fn of(scenario: &Scenario, is_swarm: bool) -> Self {
         let series = Series::all(scenario);
-        let script = Script::of(scenario);
+        let script = &scenario.script;
         let has_scripted_fault = script.entries.iter().any(|entry| !matches!(entry.kind.role, Role::Action));
         // Whether a key is a chance for each message, such as `links.loss_per_mille`.
         let is_probability = |(path, draw): (&&str, &Draw)| {
@@ -47,7 +47,7 @@ impl Randomness {
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
         let random_timing_keys = [TRAFFIC.arrivals.path, TRAFFIC.jitter_us.path];
-        let resolution = Log::of(scenario).map(|log| log.resolution);
+        let resolution = scenario.log.as_ref().map(|log| log.resolution);
         let has_random_arrivals = match resolution {
             Some(resolution) => resolution == Resolution::Counts,
             None => random_timing_keys.iter().any(|key| max_value(scenario, key) > 0),
@@ -59,7 +59,8 @@ impl Randomness {
             series.len() + usize::from(!script.is_empty()) > 1
                 || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
         };
-        let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
+        let has_sampled_keys =
+            || script.is_sampled() || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
         let has_random_traffic = has_random_timing || scenario.draws.iter().any(is_probability);
         Self {
             per_message: has_random_traffic || script.has_kind("link-loss"),
@@ -68,7 +69,7 @@ impl Randomness {
                 || !script.is_empty()
                 || resolution.is_some_and(|resolution| resolution != Resolution::Exact),
             is_log: resolution.is_some(),
-            is_sample: Log::of(scenario).is_some_and(|log| is_sample(&log)),
+            is_sample: scenario.log.as_ref().is_some_and(|log| is_sample(log)),
             has_faults: has_scripted_fault
                 || series.iter().any(|series| !is_burst_or_flood(series.key().path)),
             has_outliers: is_swarm || skews_random_clocks() || faults_can_coincide() || has_sampled_keys(),

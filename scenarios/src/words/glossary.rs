@@ -1,7 +1,7 @@
 //! Reads `glossary.toml`.
 
 use crate::process::registration::REGISTERED;
-use groundhog_sim::metrics::{Failure, FailureKind};
+use groundhog_sim::internal::metrics::{Failure, FailureKind};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 

@@ -4,8 +4,9 @@
 //! otherwise at its deadline, `until_us`.
 
 use crate::common::{groundhog, groundhog_in, stdout, stdout_json};
+use groundhog_sim::internal::plan::FaultKind;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{FaultKind, Plan};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use serde_json::{Value, json};
 use std::path::Path;

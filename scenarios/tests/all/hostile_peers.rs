@@ -79,7 +79,7 @@ fn invalid_hostile_actions_are_rejected() {
     let plan = hostile_plan("0");
     for (valid, invalid, message) in [
         (r#""hostile": "mail""#, r#""hostile": "post""#, "unknown variant `post`"),
-        (r#""hostile": "mail""#, r#""hostile": "mail", "rate": 1"#, "unknown field `rate`"),
+        (r#""hostile": "mail""#, r#""hostile": "mail", "rate": 1"#, "unknown variant `rate`"),
         (r#""do": "flood""#, r#""do": "flood", "stamp_ms": 1"#, "a hostile flood must"),
     ] {
         assert_exit(&replay(&plan.replace(valid, invalid)), exit::ERROR, message);

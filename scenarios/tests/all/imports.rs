@@ -1,4 +1,4 @@
-//! The top-level modules of a crate import each other without cycles. Test code and `compat` are exempt.
+//! The top-level modules of a crate import each other without cycles. Test code is exempt.
 //!
 //! The tests tokenize a crate's sources, collect every path that starts with `crate` or `super`, and build a
 //! graph of the top-level modules from them.
@@ -79,9 +79,7 @@ fn collect_imports(src: &Path, module: &[String], tokens: TokenStream, imports: 
             // `mod name;` or `mod name { ... }`.
             [TokenTree::Ident(keyword), TokenTree::Ident(name), body, ..] if keyword == "mod" => {
                 let child = [module, &[name.to_string()]].concat();
-                if name != "compat" {
-                    collect_imports(src, &child, module_body(src, &child, body), imports);
-                }
+                collect_imports(src, &child, module_body(src, &child, body), imports);
                 // Skip the name and the body.
                 index += 2;
             }
@@ -117,6 +115,8 @@ fn build_graph(imports: &[Import]) -> Graph {
     let (reexports, imports): (Vec<_>, Vec<_>) = imports.iter().partition(|import| import.module.is_empty());
     let mut graph = Graph::new();
     for Import { module, item } in imports {
+        // An exported macro names its own module by the public path, which repeats the private one below `internal`.
+        let item = if item[0] == "internal" { &item[1..] } else { item };
         // An item that the crate root re-exports counts as an import of the module that defines it.
         let reexport = reexports.iter().find(|reexport| reexport.item.last() == item.first());
         let from = &module[0];
@@ -203,16 +203,6 @@ fn a_module_imports_only_those_that_the_manual_lists_before_it() {
         }
         assert!(chains.is_empty(), "{chains:#?}");
     }
-}
-
-#[test]
-fn plans_use_compat_only_for_the_old_format() {
-    let mut imports = Vec::from_iter(&*SIMULATOR_IMPORTS);
-    imports.retain(|import| {
-        import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
-    });
-    let used: BTreeSet<&str> = imports.iter().map(|import| import.item[1].as_str()).collect();
-    assert_eq!(used, ["plan_format_1"].into());
 }
 
 #[test]

@@ -39,6 +39,7 @@ mod judge_unlogged;
 mod judge_wrappers;
 mod key_limits;
 mod manual;
+mod manual_programs;
 mod measurements;
 mod nightly;
 mod nightly_deliveries;

@@ -43,7 +43,10 @@ fn the_required_memory_is_the_printed_one() {
     let result = missed(&new_senders(), "size steady-guard --require footprint.memory<=2000000");
     let bytes = result["memory_bytes"].as_u64().unwrap();
     assert!((175..195).contains(&(bytes / (36 * 1_024))), "{bytes}");
-    assert_contains(&result["answer"], &format!("footprint.memory is {}", groundhog_reports::count(bytes)));
+    assert_contains(
+        &result["answer"],
+        &format!("footprint.memory is {}", groundhog_sim::internal::words::count(bytes)),
+    );
 }
 
 #[test]

@@ -43,26 +43,18 @@ mod protocol;
 mod system;
 mod work;
 
-#[doc(hidden)]
 pub use boot::mirror::write_disk;
 pub use command::{ExternalProgram, SetupError};
-#[doc(hidden)]
 pub use diagnosis::first_contact::{RefusedContact, try_first_contact};
 pub use diagnosis::invariants::NOT_TESTED_WITHOUT_TRACE;
-#[doc(hidden)]
 pub use diagnosis::service_invariants::with_short_wait;
 pub use diagnosis::{Diagnosis, Investigation, OperationLog, SmallCases, diagnose};
-#[doc(hidden)]
 pub use files::trace::allowed_write_warning;
 pub use files::trace::outside_server_warning;
-#[doc(hidden)]
 pub use node::http::judge::has_never_matched;
-#[doc(hidden)]
 pub use node::progress::describe_progress;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
-#[doc(hidden)]
 pub use protection::service::has_retrying_senders;
-#[doc(hidden)]
 pub use system::secrets::hide_in_output;
 pub use system::workspace::{shut_down, spawn_in_own_group};

@@ -1,7 +1,7 @@
 //! Aims crashes and lost replies at *background work*: what a service does for an event after its answer.
 //!
 //! A plan cannot know when a worker runs, so these faults count its *steps* instead of time. They strike one
-//! after another while effects are still to be counted. In a plan with [`Attack::Jobs`], each waits until that action
+//! after another while effects are still to be counted. In a plan with [`Act::Jobs`], each waits until that action
 //! *releases* it.
 //!
 //! A step is a file operation, or a server call that names a message or writes, made by a node that has no
@@ -12,9 +12,8 @@ use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::files::operation::Operation;
 use crate::ledger::event::Event;
 use crate::plan::{Death, Entry, FaultDescription};
-use crate::program::attacks::Attack;
-use crate::program::drills;
 use crate::program::tested_topics::TopicReport;
+use crate::program::{Act, drills};
 use crate::sorted::SortedSet;
 use crate::units::{NodeId, SimTime};
 use crate::untested::Topic;
@@ -39,7 +38,7 @@ pub enum WorkFault {
 impl WorkFault {
     /// Whether the `kind` of a plan's fault is one of these, even if its other fields are invalid.
     pub fn is_named_by(fault: &Entry) -> bool {
-        fault.fields().get("kind").is_some_and(|kind| kind == "work-crash" || kind == "work-lost-reply")
+        matches!(fault.common().kind.as_str(), "work-crash" | "work-lost-reply")
     }
 
     pub const fn skip_mut(&mut self) -> &mut u32 {
@@ -104,8 +103,7 @@ fn state(world: &World) -> Part<Work> {
 
 pub fn arm(world: &mut World, index: usize, fault: WorkFault) {
     world.faults.detach(index);
-    let has_jobs =
-        world.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Attack::Jobs { .. })));
+    let has_jobs = world.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::Jobs { .. })));
     state(world).with(|work| {
         let queue = if has_jobs { &mut work.withheld } else { &mut work.armed };
         queue.push_back((index, fault));

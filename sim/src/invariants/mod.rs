@@ -18,8 +18,7 @@ pub use crate::ledger::effects::{
 pub use crate::ledger::selection::{InvariantKind, InvariantSelection};
 pub use crate::ledger::view::{RecordImage, StoreUse, View};
 pub(crate) use universal::PerBoot;
-#[doc(hidden)]
-pub use universal::{NoPanic, NoThread};
+pub(crate) use universal::{NoPanic, NoThread};
 
 use crate::cases::CaseCounts;
 use crate::figures::Figure;
@@ -32,7 +31,6 @@ use std::any::Any;
 use std::collections::BTreeMap;
 
 /// After this many violations an invariant receives no more events, which bounds the size of an outcome.
-#[doc(hidden)]
 pub const MOST_VIOLATIONS_PER_INVARIANT: usize = 16;
 
 /// The description of an invariant.

@@ -41,7 +41,7 @@ pub struct NoPanic;
 
 impl NoPanic {
     /// Its id and statement.
-    pub const ABOUT: About = About {
+    pub(crate) const ABOUT: About = About {
         id: "engine/no-panic",
         kind: InvariantKind::Outcome,
         states: "No task of a node panics: the engine returns errors instead.",
@@ -67,7 +67,7 @@ pub struct NoThread;
 
 impl NoThread {
     /// Its id and statement.
-    pub const ABOUT: About = About {
+    pub(crate) const ABOUT: About = About {
         id: "engine/no-thread",
         kind: InvariantKind::Outcome,
         states: "No task of a node starts an operating-system thread, because a run with threads cannot be repeated from its \

@@ -4,7 +4,7 @@
 //! role, so their names are the same in every run of a plan.
 
 use crate::units::{Life, NodeId};
-use groundhog_engine::host::observe::Encode;
+use groundhog_engine::internal::host::observe::Encode;
 use std::fmt;
 
 /// Identifies a task within one incarnation (boot) of a node.

@@ -8,7 +8,9 @@
 use super::event::{Event, EventKind, Observation};
 use super::observer::Line;
 use crate::units::{Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::Encode;
 use std::any::Any;
 use std::fmt;
 
@@ -65,7 +67,7 @@ impl Reported for Alias {
     }
 }
 
-impl observe::Event for Alias {
+impl groundhog_engine::internal::host::observe::Event for Alias {
     fn kind(&self) -> u8 {
         EventKind::Seen as u8
     }

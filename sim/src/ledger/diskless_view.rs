@@ -2,7 +2,7 @@
 
 use super::view::{RecordImage, StoreUse, View};
 use crate::units::{NodeId, SimTime};
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::RecordName;
 use groundhog_engine::units::MonotonicNs;
 use std::any::Any;
 
@@ -28,7 +28,7 @@ impl<State: Clone + 'static> View for DisklessView<State> {
     fn store_use(&self, _: NodeId) -> StoreUse {
         StoreUse::default()
     }
-    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
+    fn published_state(&self, _: NodeId) -> Option<Box<dyn Any>> {
         Some(Box::new(self.state.clone()))
     }
     fn monotonic_clock(&self, _: NodeId, now: SimTime) -> Option<MonotonicNs> {

@@ -46,7 +46,7 @@ impl Fingerprint {
     }
 
     /// The encoding of the last event; empty before the first.
-    pub fn last_encoded(&self) -> &[u8] {
+    pub(crate) fn last_encoded(&self) -> &[u8] {
         &self.buffer[self.last_event_offset..]
     }
 

@@ -1,6 +1,6 @@
 //! The causes of message loss that all protections share. A protection can define more.
 
-use groundhog_engine::host::observe::Encode;
+use groundhog_engine::internal::host::observe::Encode;
 
 /// The name under which held messages are listed among the losses.
 pub(crate) const STILL_HELD: &str = "still-held";

@@ -6,32 +6,23 @@
 //! A run whose timeline is wanted also has a *sink*: a callback that receives each event as a `Line`, with
 //! its text and the violations that it caused.
 
-#[doc(hidden)]
-pub mod actor;
-#[doc(hidden)]
-pub mod alias;
-#[cfg_attr(not(feature = "streams"), expect(dead_code, reason = "only streams reads all of the record"))]
+pub(crate) mod actor;
+pub(crate) mod alias;
 pub(crate) mod causes;
-#[doc(hidden)]
-pub mod compare;
+pub(crate) mod compare;
 #[cfg(all(test, any(feature = "guard", feature = "receipts")))]
 pub(crate) mod diskless_view;
 pub(crate) mod effects;
 pub mod event;
-#[doc(hidden)]
-pub mod fingerprint;
+pub(crate) mod fingerprint;
 pub mod loss;
-#[doc(hidden)]
-pub mod mask;
-#[doc(hidden)]
-pub mod names;
+pub(crate) mod mask;
+pub(crate) mod names;
 pub(crate) mod narrator;
-#[doc(hidden)]
-pub mod observer;
+pub(crate) mod observer;
 pub(crate) mod paged_map;
 pub(crate) mod selection;
-#[doc(hidden)]
-pub mod spans;
+pub(crate) mod spans;
 pub(crate) mod subject;
 pub(crate) mod totals;
 pub(crate) mod view;
@@ -50,7 +41,6 @@ use std::any::Any;
 use view::View;
 
 /// The ledger's single connection to a protection. It receives every event and produces the outcome.
-#[doc(hidden)]
 pub trait Monitor: Send {
     /// Reads one event, and appends any violations to `violations`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>);
@@ -82,7 +72,6 @@ pub trait Monitor: Send {
 }
 
 /// The readers of a run's events. A protection supplies them to check and describe those events.
-#[doc(hidden)]
 pub struct Readers {
     /// Runs the checkers.
     pub monitor: Box<dyn Monitor>,
@@ -105,7 +94,6 @@ pub struct LedgerOptions {
 }
 
 /// The ledger of one run.
-#[doc(hidden)]
 pub struct Ledger {
     fingerprint: Fingerprint,
     is_hashed: bool,
@@ -136,7 +124,7 @@ impl Ledger {
     }
 
     /// Whether the [`Actor`] of an event, the task that caused it, is used. Only the sink uses it.
-    pub fn needs_actor(&self) -> bool {
+    pub(crate) fn needs_actor(&self) -> bool {
         self.sink.is_some()
     }
 

@@ -9,9 +9,6 @@ use crate::units::{FaultId, Lane, Life, NodeId, SimTime};
 use groundhog_engine::identity::Did;
 use std::collections::BTreeMap;
 
-/// The width of the time, node and kind columns that precede an event's description.
-pub const HEAD_COLUMNS: usize = 35;
-
 /// Maps a DID to the node that owns the account.
 pub type AccountOf = Box<dyn Fn(&Did) -> Option<NodeId> + Send>;
 

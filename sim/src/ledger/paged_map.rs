@@ -82,10 +82,6 @@ impl<K, V> Default for PagedMap<K, V> {
     }
 }
 
-#[cfg_attr(
-    not(feature = "default"),
-    allow(dead_code, reason = "only the built-in protections use some methods")
-)]
 impl<K: PagedKey, V> PagedMap<K, V> {
     pub const fn len(&self) -> usize {
         self.len

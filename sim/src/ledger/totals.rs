@@ -5,7 +5,7 @@ use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
 use crate::plan::DiskOperation;
 use crate::units::SimTime;
-use groundhog_engine::identity::tally::{TALLY, Tally};
+use groundhog_engine::internal::identity::tally::{TALLY, Tally};
 use std::collections::BTreeMap;
 
 /// The id of the metric that counts crashes by kind.
@@ -16,7 +16,6 @@ pub const DISK_OPERATIONS: &str = "disk-operations";
 /// The id of the metric that counts the bytes `written` to disks and `sent` in frames by all nodes.
 pub const BYTES: &str = "io-bytes";
 /// The id of the metric that counts the `signatures`, `verifications` and `digests` of all nodes.
-#[doc(hidden)]
 pub const CRYPTOGRAPHY: &str = "crypto-operations";
 
 /// Runs code of the world or of a checker, whose cryptography is no cost of the nodes.

@@ -14,8 +14,8 @@ use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::sorted::SharedSort;
 use crate::units::{Life, NodeId, SimTime};
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 
@@ -45,7 +45,6 @@ pub struct StoreUse {
 }
 
 /// What takes the space of a node's disk. Sizes include inodes, and are rounded to blocks.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct DiskSpace {
@@ -59,7 +58,6 @@ pub struct DiskSpace {
 }
 
 /// A visible file in the store's directory.
-#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct StoreFile {
@@ -123,12 +121,7 @@ pub trait View {
     /// The state that the node publishes with
     /// [`Peer::ready_with_state`](crate::program::Peer::ready_with_state), such as counters. It is still
     /// available at the crash event. `None` before the node is ready or if it has no state to give.
-    fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>> {
-        self.asked(node)
-    }
-    /// Implements [`published_state`](Self::published_state), which callers should use. This is the released
-    /// name, so it is the one that a view defines.
-    fn asked(&self, node: NodeId) -> Option<Box<dyn Any>>;
+    fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>>;
     /// The node's wall clock. `now` must be the time of the current event. The default is for views without
     /// clocks.
     fn wall_clock(&self, _node: NodeId, _now: SimTime) -> Option<WallMs> {

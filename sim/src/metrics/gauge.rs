@@ -25,7 +25,6 @@ impl Gauge {
     }
 
     /// The id of its metric.
-    #[doc(hidden)]
     pub const fn id(self) -> &'static str {
         self.id
     }

@@ -99,7 +99,6 @@ impl Setback {
 
 /// Who has a mail that the application has not taken yet.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(not(feature = "streams"), expect(dead_code))]
 pub(crate) enum Keeper {
     /// Only its receiver can still refuse it.
     Carriers,

@@ -8,66 +8,53 @@
 //! from the first message to the last.
 
 mod backlog;
-mod capacity;
-mod effects;
-#[doc(hidden)]
-mod estimate;
+pub(crate) mod capacity;
+pub(crate) mod effects;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod estimate;
 mod gauge;
-#[doc(hidden)]
-mod journey;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod journey;
 #[cfg(any(feature = "streams", feature = "guard"))]
 pub(crate) mod leases;
-#[doc(hidden)]
-mod measurements;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod measurements;
 mod messages;
 mod meter;
 mod percentiles;
-#[doc(hidden)]
-mod record;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod record;
 mod samples;
 mod series;
 pub(crate) mod slices;
-#[doc(hidden)]
-mod stages;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod stages;
+pub(crate) mod stored;
 #[cfg(any(feature = "streams", feature = "receipts"))]
 pub(crate) mod token_bucket;
 
+pub(crate) use crate::ledger::causes::FULL_DISK;
 pub(crate) use crate::ledger::spans::{Attack, Site};
-#[doc(hidden)]
-pub use crate::ledger::totals::CRYPTOGRAPHY;
-pub use crate::ledger::totals::{BYTES, DISK_OPERATIONS};
+pub(crate) use crate::ledger::totals::DISK_OPERATIONS;
+pub(crate) use capacity::RECOVERY;
 pub(crate) use capacity::{CapacityMeter, LossLimit};
-#[doc(hidden)]
-pub use capacity::{FaultSize, Tolerance};
-pub use capacity::{RECOVERY, UTILISATION};
-#[doc(hidden)]
-pub use effects::{
-    ConfirmedKinds, Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal, confirm_costs,
-    unmet_entries,
-};
+pub(crate) use capacity::{FaultSize, Tolerance};
+pub(crate) use effects::{Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal};
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
+pub(crate) use estimate::{Estimate, TimeRange};
 pub use gauge::Gauge;
 #[cfg(feature = "streams")]
 pub(crate) use journey::Keeper;
 pub(crate) use journey::WITHHELD;
+pub(crate) use journey::{Failure, FailureKind};
+pub(crate) use measurements::{Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput};
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
-pub use slices::MAX_SLICES;
+pub(crate) use record::MessageLog;
+pub(crate) use slices::MAX_SLICES;
 pub(crate) use stages::progress::Move;
+pub(crate) use stages::{Stage, StageTimes, TimeSpent};
 pub(crate) use stages::{busy::BusyTimes, groups::Sums as StageSums};
-#[doc(hidden)]
-pub use {
-    crate::compat::metrics as stored,
-    crate::compat::metrics::{BACKLOG_TROUGHS, MET_TRAFFIC, QUARTERS},
-    crate::ledger::causes::FULL_DISK,
-    estimate::{Estimate, TimeRange},
-    journey::{Failure, FailureKind},
-    measurements::{
-        Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries, Warmup,
-    },
-    record::{GaugeTrack, MessageLog, MessageRecord},
-    stages::{Stage, StageTimes, TimeSpent},
-};
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::causes::{Causes, Trail};
@@ -90,7 +77,6 @@ pub const BACKLOG: &str = "backlog";
 /// A table with one cell: the maximum number of messages in flight.
 pub const PEAK_BACKLOG: &str = "peak-backlog";
 /// A table with one cell: the most messages that counted against the `max_backlog` of a device of receipts.
-#[doc(hidden)]
 pub const DEVICE_BACKLOG: &str = "device-backlog";
 /// Counts of the window's refused messages, by reason.
 pub const REFUSED_MESSAGES: &str = "refused-messages";
@@ -104,28 +90,21 @@ pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// that would take more than 24 slices.
 pub const LATENCY_OVER_TIME: &str = "latency-over-time";
 /// The unit of a metric whose spans only serve the charts of a single run. Totals omit it.
-#[doc(hidden)]
 pub const TIMELINE: &str = "timeline";
 /// The kind of a [`FaultEffect`] that is a flood from new accounts.
-#[doc(hidden)]
 pub const FLOOD: &str = "flood";
 /// The kind of a [`FaultEffect`] in which a node's full custody refuses mail.
-#[doc(hidden)]
 pub const CUSTODY_STALL: &str = "custody-stall";
 /// The kind of a [`FaultEffect`] in which a node's application takes no mail, or takes it late.
-#[doc(hidden)]
 pub const MAIL_TAKING: &str = "mail-taking";
 /// The reason of a message whose batch failed because the store had used up its budget.
-#[doc(hidden)]
 pub const OVER_BUDGET: &str = "over-budget";
 /// The reason of mail that would still be in its inbox without the mail of other senders. The absence of its receiver
 /// is then not the cause.
 pub(crate) const EVICTED_BY_OTHER_SENDER: &str = "evicted-by-other-sender";
 /// The class of held mail, whose latency includes the time spent at carriers.
-#[doc(hidden)]
 pub const MAIL_CLASS: &str = "mail";
 /// The highest backlog in each slice. It has the shape of a rate, but is a level.
-#[doc(hidden)]
 pub const BACKLOG_OVER_TIME: &str = "backlog-over-time";
 /// For each gauge that is [sampled](Metrics::sample), by its id, the highest sample in each slice in the gauge's unit.
 pub const GAUGE_SAMPLES: &str = "gauge-samples";

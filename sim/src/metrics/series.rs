@@ -8,9 +8,9 @@ use super::percentiles::PercentileSeries;
 use super::samples::LatencySamples;
 use super::slices::Slices;
 use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
-use crate::compat::metrics::LATENCY_SAMPLES;
 use crate::figures::{ByName, Figure, Shape};
 use crate::latency::LADDER;
+use crate::metrics::stored::LATENCY_SAMPLES;
 use crate::units::SimTime;
 
 /// The latency percentiles that have a time series.

@@ -3,7 +3,7 @@
 //! For example, generation shortens a fault that does not fit into the run. The output lists each such change
 //! under `adjusted`, so that a passing run is not mistaken for a test of the requested value.
 
-use super::Plan;
+use super::{CommonFields, Plan};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -40,7 +40,6 @@ impl Adjustment {
     }
 
     /// Whether it has no values, and its `remedy` describes what happened in `times` runs.
-    #[doc(hidden)]
     pub const fn is_note(&self) -> bool {
         self.requested == 0 && self.applied.is_none()
     }
@@ -75,54 +74,29 @@ impl Plan {
     /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
     /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        let mut adjustments =
-            if self.is_fixed() { Vec::new() } else { self.extensions().adjustments.clone() };
+        let mut adjustments = if self.is_fixed { Vec::new() } else { self.adjusted.clone() };
         // The shrinker ends a minimal case early on purpose, so its actions are not checked.
         let is_minimal_case = self.shows.is_some();
         if is_minimal_case {
             return adjustments;
         }
         for action in &self.actions {
-            // An action that does not repeat lacks these fields.
-            let Ok(RepeatedAction { count, every_us }) = action.act.read() else { continue };
+            let CommonFields { count, every_us, .. } = *action.act.common();
             let remaining_us = self.end_us.saturating_sub(action.at_us);
-            // With an interval of 0, all repetitions happen at once, so they all fit.
+            // Without an interval, all repetitions happen at once, so they all fit.
             let Some(intervals) = remaining_us.checked_div(every_us) else { continue };
             // There is one repetition at the start, and one more after each whole interval.
             let fitting_count = intervals + 1;
-            if fitting_count < u64::from(count) {
+            if fitting_count < count {
                 let remedy =
                     "the run ends first; lower every_us, or raise end_us up to its limit of 100 days";
                 let applied = Some(fitting_count.cast_signed());
-                Adjustment::new("actions.count", count.into(), applied, remedy).merge_into(&mut adjustments);
+                Adjustment::new("actions.count", count.cast_signed(), applied, remedy)
+                    .merge_into(&mut adjustments);
             }
         }
         adjustments
     }
-
-    /// Marks a plan that is run from a file. It takes no settings and may have been edited, so what it records
-    /// about the settings of its scenario is not reported.
-    #[doc(hidden)]
-    pub fn mark_as_fixed(&mut self) {
-        self.change_extensions(|extensions| extensions.is_fixed = true);
-    }
-
-    #[doc(hidden)]
-    pub fn is_fixed(&self) -> bool {
-        self.extensions().is_fixed
-    }
-
-    /// Drops the record of changed settings. This does not change the run.
-    pub fn clear_adjustments(&mut self) {
-        self.change_extensions(|extensions| extensions.adjustments.clear());
-    }
-}
-
-/// The fields that, by convention, an action of any protection has if it repeats.
-#[derive(Deserialize)]
-struct RepeatedAction {
-    count: u32,
-    every_us: u64,
 }
 
 #[cfg(test)]

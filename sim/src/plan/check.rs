@@ -173,7 +173,7 @@ impl Plan {
         for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
             ensure_in_range("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
         }
-        self.crash_model().check()?;
+        self.check_crashes()?;
         self.check_ending()?;
         self.processor_model().check()?;
         if let Some(model) = self.disk_model() {
@@ -235,17 +235,5 @@ impl Plan {
 
     pub(crate) fn node_exists(&self, node: NodeId, location: impl Display) -> Result<(), PlanError> {
         ensure(node.index() < self.nodes.len(), location, format_args!("there is no {node}"))
-    }
-
-    /// The links between two nodes, whether they are listed or created on demand.
-    #[doc(hidden)]
-    pub fn links_between(&self, one: NodeId, other: NodeId) -> Vec<LinkPlan> {
-        let ends = (one.min(other), one.max(other));
-        let mut links: Vec<_> = self.links.iter().filter(|link| (link.a, link.b) == ends).cloned().collect();
-        if links.is_empty() {
-            // The protection may create a link on demand.
-            links.extend(self.protection.link(self, ends.0, ends.1));
-        }
-        links
     }
 }

@@ -95,7 +95,7 @@ impl<'a> Load<'a> {
     }
 
     /// The mean time between two messages of one sender.
-    pub fn sender_interval_s(&self) -> f64 {
+    pub(crate) fn sender_interval_s(&self) -> f64 {
         self.senders() / self.rate_per_s
     }
 
@@ -106,11 +106,11 @@ impl<'a> Load<'a> {
 
     /// Whether a log gives the arrivals. `rate_per_s` is then their mean.
     pub fn is_log(&self) -> bool {
-        traffic::log::Log::of(self.scenario).is_some()
+        self.scenario.log.as_ref().is_some()
     }
 
     /// Whether a link can swap two messages of one sender.
-    pub fn may_reorder(&self) -> bool {
+    pub(crate) fn may_reorder(&self) -> bool {
         let jitter_s = (self.value(&LINKS.jitter_us) + self.value(&TRAFFIC.jitter_us)) / 1e6;
         let may_be_close = self.is_poisson() || self.sender_interval_s() <= jitter_s;
         may_be_close && self.lowest(&LINKS.ordered_per_mille) < 1_000.0
@@ -143,7 +143,7 @@ impl<'a> Load<'a> {
 
     /// The renewal of the senders' leases of `length` sequences. Senders start in the middle of a lease, so that
     /// the measured time has its share of renewals, rounded up.
-    pub fn lease_renewal(&self, length: &Key) -> Cycle {
+    pub(crate) fn lease_renewal(&self, length: &Key) -> Cycle {
         Cycle {
             period_s: self.value(length) / self.rate_per_s,
             reach: Reach::Latency,
@@ -154,7 +154,7 @@ impl<'a> Load<'a> {
 
     /// How long it takes until a token bucket, which starts full, has its steady level. The arguments count
     /// messages.
-    pub fn bucket_fill_s(&self, rate_per_s: f64, refill_per_s: f64, burst: f64) -> f64 {
+    pub(crate) fn bucket_fill_s(&self, rate_per_s: f64, refill_per_s: f64, burst: f64) -> f64 {
         /// A Poisson load below the refill rate empties the bucket with a probability of about e to the minus
         /// `exponent` below. This is one in a million.
         const NEGLIGIBLE_EXPONENT: f64 = 14.0;

@@ -35,7 +35,7 @@ impl FaultDescription {
 
     /// Describes a protection-specific fault of which only the fields are known.
     pub(crate) fn of_fields(fields: &super::Entry) -> Self {
-        let node = NodeId(fields.number("node") as u16);
+        let node = fields.common().node;
         Self::lasting("fault", node, format!("a fault ({})", fields.describe_fields()))
     }
 
@@ -78,13 +78,12 @@ impl Plan {
     }
 
     /// Like [`sentences`](Self::sentences), with a suffix after each action's sentence.
-    #[doc(hidden)]
     pub fn sentences_with(&self, suffix: impl Fn(&Action) -> String) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.order_by_key(|action| (action.at_us, action.id));
         let action_sentences = actions.into_iter().map(|action| {
             // Only the protection can describe the content of its actions.
-            let description = self.protection.told(action.node, &action.act);
+            let description = self.protection.describe_action(action.node, &action.act);
             format!("at {} {description}{}", time(action.at_us), suffix(action))
         });
         let clock_sentences = self.initial_clock_faults().into_iter().map(|fault| fault.what);
@@ -95,7 +94,6 @@ impl Plan {
     }
 
     /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
-    #[doc(hidden)]
     pub fn initial_clock_faults(&self) -> Vec<FaultDescription> {
         self.nodes.iter().flat_map(NodePlan::clock_faults).collect()
     }
@@ -105,7 +103,7 @@ impl Plan {
         let FaultDescription { what: effect, more: details, lasts: has_duration, .. } =
             self.describe_fault(fault);
         let start = self.describe_start(fault, has_duration);
-        let replays = self.crash_model().recent_replays;
+        let replays = self.crashes.recent_replays;
         let ending = if has_duration {
             format!(", until {}", time(fault.until_us.unwrap_or(self.quiesce_us)))
         } else if replays > 0 && matches!(fault.kind, FaultKind::Crash { .. }) {
@@ -137,10 +135,10 @@ impl Plan {
                 let table = describe_table(table);
                 format!("at its {} {}{table}{}", nth(count.into()), describe_step(step), describe_boot(boot))
             }
-            When::Poll { life: boot, poll, .. } => match fault.at.result_number() {
-                Some(number) => format!("after its {} result{}", nth(number + 1), describe_boot(boot)),
-                None => format!("at poll {poll}{}", describe_boot(boot)),
-            },
+            When::Result { life: boot, number, .. } => {
+                format!("after its {} result{}", nth(number + 1), describe_boot(boot))
+            }
+            When::Poll { life: boot, poll, .. } => format!("at poll {poll}{}", describe_boot(boot)),
         }
     }
 }

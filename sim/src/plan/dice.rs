@@ -112,7 +112,6 @@ pub enum Draw {
 
 impl Draw {
     /// Samples the distribution.
-    #[doc(hidden)]
     pub fn roll(&self, dice: &mut Dice) -> i64 {
         match self {
             Self::Fixed(value) => *value,

@@ -15,50 +15,50 @@ pub(crate) const QUANTILES: u64 = 1_000_000;
 /// The settings of every node's disk. `generator::disk_model` samples them from the keys of `[machines]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct DiskModel {
+pub struct DiskModel {
     /// The number of operations other than flushes that are served at once; 0 is unlimited.
-    pub queue_depth: u32,
+    pub(crate) queue_depth: u32,
     /// The number of flushes that are served at once.
-    pub flush_depth: u32,
+    pub(crate) flush_depth: u32,
     /// Whether all waiting file flushes are served as one, and likewise all waiting directory flushes.
-    pub merge_flushes: bool,
+    pub(crate) merge_flushes: bool,
     /// The time that each further flush adds to a merged flush.
-    pub merged_flush_ns: u64,
+    pub(crate) merged_flush_ns: u64,
     /// The time to create a file.
-    pub create_ns: u64,
+    pub(crate) create_ns: u64,
     /// The time to rename a file.
-    pub rename_ns: u64,
+    pub(crate) rename_ns: u64,
     /// The time to rename a file over an existing one.
-    pub replace_ns: u64,
+    pub(crate) replace_ns: u64,
     /// The time that each created, renamed or removed file adds to the next directory flush.
     #[serde(skip_serializing_if = "is_default")]
-    pub flush_name_ns: u64,
+    pub(crate) flush_name_ns: u64,
     /// The latency distribution of a file flush.
     #[serde(skip_serializing_if = "is_default")]
-    pub flush: Percentiles,
+    pub(crate) flush: Percentiles,
     /// The latency distribution of a directory flush.
     #[serde(skip_serializing_if = "is_default")]
-    pub flush_directory: Percentiles,
+    pub(crate) flush_directory: Percentiles,
     /// The time of a flush of data alone (fdatasync), per 1,000 of that of a full flush, if they differ.
     #[serde(skip_serializing_if = "is_default")]
-    pub flush_data_per_mille: Option<NonZeroU32>,
+    pub(crate) flush_data_per_mille: Option<NonZeroU32>,
     /// Whether a power failure can leave random bytes in an unflushed append.
     #[serde(skip_serializing_if = "is_default")]
-    pub garbage_appends: bool,
+    pub(crate) garbage_appends: bool,
     #[serde(skip_serializing_if = "is_default")]
-    pub evict_failed_pages: Eviction,
+    pub(crate) evict_failed_pages: Eviction,
     /// The number of record files that a store reads or writes at once, if not the engine's default.
     #[serde(skip_serializing_if = "is_default")]
-    pub concurrent_files: Option<NonZeroUsize>,
+    pub(crate) concurrent_files: Option<NonZeroUsize>,
     /// The share of injected errors that are followed by another one, per 1,000.
     #[serde(skip_serializing_if = "is_default")]
-    pub second_error_per_mille: u32,
+    pub(crate) second_error_per_mille: u32,
     /// Whether that error can also strike the next read of a store's note.
     #[serde(skip_serializing_if = "is_default")]
-    pub second_error_at_note: bool,
+    pub(crate) second_error_at_note: bool,
     /// The unit in which space is allocated to a file, if not one sector.
     #[serde(skip_serializing_if = "is_default")]
-    pub block_bytes: Option<NonZeroU32>,
+    pub(crate) block_bytes: Option<NonZeroU32>,
 }
 
 /// When the pages of a failed flush leave the page cache.
@@ -181,6 +181,6 @@ impl Percentiles {
 
 impl Plan {
     pub(crate) fn disk_model(&self) -> Option<&DiskModel> {
-        self.extensions().disk_model.as_ref()
+        self.disk_model.as_ref()
     }
 }

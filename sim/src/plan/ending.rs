@@ -9,23 +9,23 @@ use serde::{Deserialize, Serialize};
 /// Each rule is off by default, so a plan of an earlier release keeps its timing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Ending {
+pub struct Ending {
     /// A node leaves out drain passes while its mail does not change.
-    pub skips_idle_passes: bool,
+    pub(crate) skips_idle_passes: bool,
     /// A node's first drain pass comes when it has booted, instead of one period later.
     #[serde(skip_serializing_if = "is_default")]
-    pub fetches_at_boot: bool,
+    pub(crate) fetches_at_boot: bool,
     /// The run does not end while a send, a retry or a handler is due.
-    pub awaits_work: bool,
+    pub(crate) awaits_work: bool,
     /// A second run measures the recoveries that the workload does not show.
     #[serde(skip_serializing_if = "is_default")]
-    pub probes_recovery: bool,
+    pub(crate) probes_recovery: bool,
     /// A requirement needs the result of that run, so only the limit on polls may stop it.
     #[serde(skip_serializing_if = "is_default")]
-    pub needs_probes: bool,
+    pub(crate) needs_probes: bool,
     /// The run goes on to check `recovery/rest`.
     #[serde(skip_serializing_if = "is_default")]
-    pub checks_rest: bool,
+    pub(crate) checks_rest: bool,
 }
 
 impl Ending {
@@ -47,19 +47,14 @@ impl Ending {
 }
 
 impl Plan {
-    pub(crate) fn ending(&self) -> Ending {
-        self.extensions().ending.unwrap_or_default()
-    }
-
     /// Chooses whether recoveries are measured with probes, or reported as lower bounds. The events stay the same.
-    #[doc(hidden)]
     pub fn set_probes_recovery(&mut self, probes_recovery: bool) {
-        let ending = Ending { probes_recovery, needs_probes: probes_recovery, ..self.ending() };
-        self.change_extensions(|extensions| extensions.ending = Some(ending));
+        self.ending.probes_recovery = probes_recovery;
+        self.ending.needs_probes = probes_recovery;
     }
 
     pub(super) fn check_ending(&self) -> Result<(), PlanError> {
         let problem = "only the tables of a built-in protection can be checked for expired entries";
-        ensure(!self.ending().checks_rest || self.protection.can_check_rest(), TIME.rest.path, problem)
+        ensure(!self.ending.checks_rest || self.protection.can_check_rest(), TIME.rest.path, problem)
     }
 }

@@ -1,21 +1,17 @@
 //! `Entry` holds a part of a plan whose type only the protection knows, such as its configuration or the
 //! content of an action. The entry stores JSON text, and the protection reads and edits it as its own type.
 
-use super::Extensions;
-use super::fragment;
 use super::json_text::{Cacheable, JsonText};
+use super::{CommonFields, fragment};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 use std::fmt;
-use std::sync::Arc;
 
 /// A protection-specific JSON object in a plan, such as `{"do": "send", "to": 3}`. Field order is preserved.
-#[derive(Clone, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Entry {
     pub(crate) text: JsonText,
-    /// Belongs to the plan, not to the entry. Only `compat::plan_extensions` uses it.
-    pub(crate) extensions: Option<Arc<Extensions>>,
 }
 
 impl Entry {
@@ -26,7 +22,7 @@ impl Entry {
     pub fn of(value: &impl Serialize) -> Self {
         let text = serde_json::to_string(value).expect("the value serializes to JSON");
         assert!(text.starts_with('{'), "an entry is an object, not {text}");
-        Self { text: JsonText::new(&text), extensions: None }
+        Self { text: JsonText::new(&text) }
     }
 
     /// Deserializes the entry.
@@ -34,16 +30,10 @@ impl Entry {
     /// # Errors
     /// If it is not a valid `T`. The error names the field or value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
-        match fragment::from_text(&self.text) {
-            Ok(value) => Ok(value),
-            // `T` may have rejected only the `options` field, which holds settings that were added after its
-            // release.
-            Err(error) => self.read_without_options().ok_or(error),
-        }
+        fragment::from_text(&self.text)
     }
 
     /// Like [`read`](Self::read), but parses only once, however often the plan is cloned, checked and run.
-    #[cfg_attr(not(any(test, feature = "streams")), expect(dead_code, reason = "only streams uses it"))]
     pub(crate) fn read_cached<T>(&self) -> Result<T, serde_json::Error>
     where
         T: DeserializeOwned + Clone + Cacheable,
@@ -66,14 +56,12 @@ impl Entry {
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
         let mut value = self.read_validated();
         change(&mut value);
-        // `T` may have no `options` field, so carry that over from the old entry.
-        let edited = self.keep_options::<T>(Self::of(&value));
-        self.text = edited.text;
+        *self = Self::of(&value);
     }
 
-    /// The value of an unsigned integer field, or 0 if there is none.
-    pub fn number(&self, field: &str) -> u64 {
-        self.fields().get(field).and_then(Value::as_u64).unwrap_or(0)
+    /// The fields that have the same meaning in every protection.
+    pub fn common(&self) -> &CommonFields {
+        self.text.common(|| CommonFields::read(&self.fields()))
     }
 
     /// Its fields, in their order.
@@ -94,13 +82,7 @@ impl Entry {
 /// An empty object.
 impl Default for Entry {
     fn default() -> Self {
-        Self { text: JsonText::new("{}"), extensions: None }
-    }
-}
-
-impl PartialEq for Entry {
-    fn eq(&self, other: &Self) -> bool {
-        self.text == other.text
+        Self { text: JsonText::new("{}") }
     }
 }
 

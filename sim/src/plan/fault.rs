@@ -1,10 +1,10 @@
 //! The faults of a plan. Each has a start ([`When`]), an effect ([`FaultKind`]), and possibly an end.
 
-mod clock;
+pub(crate) mod clock;
 mod description;
-mod disk;
+pub(crate) mod disk;
 mod json;
-mod link;
+pub(crate) mod link;
 
 pub use clock::ClockFault;
 pub use disk::{DiskFault, DiskOperation};
@@ -12,9 +12,10 @@ pub(crate) use json::check_fault_kind;
 pub use link::LinkFault;
 
 use super::Entry;
+use super::crash_model::Trigger;
 use crate::units::{FaultId, Life, NodeId};
 use groundhog_engine::host::observe::Step;
-pub use groundhog_engine::host::observe::Table;
+pub use groundhog_engine::streams::key::Table;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +32,16 @@ pub struct Fault {
     /// When it ends, if it has a duration. All faults end by the plan's `quiesce_us`. If a crash waits for a
     /// trigger, such as a step of a commit, this is the deadline at which it strikes anyway.
     pub until_us: Option<u64>,
+    /// What a crash waits for between its time and `until_us`. Any other fault ignores it.
+    #[serde(skip)]
+    pub trigger: Option<Trigger>,
+}
+
+impl Fault {
+    /// Creates a fault that waits for no trigger.
+    pub const fn new(id: FaultId, at: When, kind: FaultKind, until_us: Option<u64>) -> Self {
+        Self { id, at, kind, until_us, trigger: None }
+    }
 }
 
 /// When a fault begins.
@@ -72,6 +83,16 @@ pub enum When {
         /// Which occurrence of the step, from 1.
         count: u32,
     },
+    /// After one result of an incarnation. Results are numbered from 0.
+    Result {
+        /// The node that reports the result.
+        node: NodeId,
+        /// The node's incarnation.
+        life: Life,
+        /// The result's number.
+        #[serde(rename = "poll", with = "json::result_as_poll")]
+        number: u64,
+    },
     /// At one poll of an incarnation's tasks. Polls are numbered from 0.
     Poll {
         /// The node that runs the tasks.
@@ -90,6 +111,7 @@ impl When {
             Self::Time { .. } => None,
             Self::Operation { node, life, .. }
             | Self::Step { node, life, .. }
+            | Self::Result { node, life, .. }
             | Self::Poll { node, life, .. } => Some((node, life)),
         }
     }
@@ -216,7 +238,7 @@ impl FaultKind {
             | Self::Clock { node, .. }
             | Self::SlowProcessor { node, .. } => vec![*node],
             Self::Link { from, to, .. } => vec![*from, *to],
-            Self::Own(own) => vec![NodeId(own.number("node") as u16)],
+            Self::Own(own) => vec![own.common().node],
         }
     }
 }

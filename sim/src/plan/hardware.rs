@@ -7,7 +7,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// One node.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodePlan {
@@ -20,7 +19,6 @@ pub struct NodePlan {
 }
 
 /// A node's clocks.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClockPlan {
@@ -36,7 +34,6 @@ pub struct ClockPlan {
 }
 
 /// The machines of a run.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Profile {
@@ -66,7 +63,6 @@ pub enum DiskProfile {
 
 /// The base latency of each kind of disk operation, in nanoseconds, and the random jitter that is added to
 /// it.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskLatency {
@@ -83,7 +79,6 @@ pub struct DiskLatency {
 }
 
 /// Processor costs in nanoseconds.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Costs {
@@ -101,7 +96,6 @@ pub struct Costs {
 
 /// A link, which can carry a connection. Several links can join the same two nodes, and a link can join a
 /// node to itself.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkPlan {

@@ -3,6 +3,7 @@
 //! The shrinker clones, validates and runs a plan many times, and the cache saves parsing the same entries
 //! each time.
 
+use super::CommonFields;
 use std::any::Any;
 use std::ops::Deref;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -20,11 +21,16 @@ pub(crate) struct JsonText(Arc<Shared>);
 struct Shared {
     text: Box<str>,
     value: OnceLock<Box<dyn Cacheable>>,
+    common: OnceLock<Box<CommonFields>>,
 }
 
 impl JsonText {
     pub fn new(text: &str) -> Self {
-        Self(Arc::new(Shared { text: text.into(), value: OnceLock::new() }))
+        Self(Arc::new(Shared { text: text.into(), value: OnceLock::new(), common: OnceLock::new() }))
+    }
+
+    pub fn common(&self, parse: impl FnOnce() -> CommonFields) -> &CommonFields {
+        self.0.common.get_or_init(|| Box::new(parse()))
     }
 
     /// Returns the cached value if it is a `T`, and calls `parse` otherwise. Only the first value is cached.

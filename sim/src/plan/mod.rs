@@ -5,67 +5,58 @@
 
 mod adjustment;
 pub(crate) mod check;
+mod common_fields;
 pub(crate) mod crash_model;
-#[doc(hidden)]
-pub mod cycles;
+pub(crate) mod cycles;
 mod describe;
-mod dice;
+pub(crate) mod dice;
 pub(crate) mod disk_model;
-mod ending;
+pub(crate) mod ending;
 mod entry;
 pub(crate) mod exact_seeds;
 pub(crate) mod fault;
-#[doc(hidden)]
+mod format_1;
 pub(crate) mod fragment;
-pub mod generator;
-mod hardware;
+pub(crate) mod generator;
+pub(crate) mod hardware;
 mod json_text;
-#[doc(hidden)]
-pub mod keys;
+pub(crate) mod keys;
 mod lines;
 pub(crate) mod message_limits;
-mod notation;
+pub(crate) mod notation;
 mod outline;
 mod parse;
 pub(crate) mod processor_model;
-#[doc(hidden)]
-mod resource;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod resource;
 pub(crate) mod scenario;
-#[doc(hidden)]
-pub mod script;
-#[doc(hidden)]
-pub mod series;
-#[doc(hidden)]
-pub mod swarm;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod script;
+pub(crate) mod series;
+mod stored_crashes;
+pub(crate) mod swarm;
 mod text;
 mod time_bounds;
-#[doc(hidden)]
-pub mod traffic;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod traffic;
 
 pub use adjustment::Adjustment;
 pub use check::PlanError;
-#[doc(hidden)]
-pub use describe::FaultDescription;
-#[doc(hidden)]
-pub use dice::Dice;
+pub use common_fields::CommonFields;
+pub(crate) use describe::FaultDescription;
+pub(crate) use dice::Dice;
 pub use dice::Draw;
 pub use entry::Entry;
-#[doc(hidden)]
-pub use fault::{
+pub(crate) use fault::{
     ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Survivors, Table, When,
 };
-#[doc(hidden)]
-pub use generator::{Draft, Span};
+pub(crate) use generator::{Draft, Span};
 pub use generator::{generate, generate_swarm};
 pub use groundhog_engine::identity::signing::Crypto;
 pub use hardware::DiskProfile;
-#[doc(hidden)]
-pub use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
-#[doc(hidden)]
-pub use notation::Notation;
-#[doc(hidden)]
-pub use resource::Resource;
-#[doc(hidden)]
+pub(crate) use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
+pub(crate) use notation::Notation;
+pub(crate) use resource::Resource;
 pub use scenario::Kind;
 pub use scenario::{Key, Scenario, Section};
 
@@ -75,16 +66,17 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The format that this build reads and writes.
-#[doc(hidden)]
-pub const FORMAT: u32 = 2;
+pub(crate) const FORMAT: u32 = 2;
 
 /// The most nodes that a plan may hold.
-#[doc(hidden)]
 pub const MAX_NODES: usize = 10_000;
 
 /// The complete input of one run. Its JSON form is the supported way to edit individual nodes, links, actions
 /// and faults.
-#[derive(Clone, Debug, Eq)]
+// With `remote = "Self"`, serde derives inherent functions, which `stored_crashes` wraps. In JSON, the prefix
+// `groundhog_` avoids a collision with a field of a third-party protection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Plan {
     /// The version of the plan format.
     pub format: u32,
@@ -101,28 +93,24 @@ pub struct Plan {
     /// The signature scheme.
     pub crypto: Crypto,
     /// Disk and processor characteristics.
-    #[doc(hidden)]
     pub profile: Profile,
     /// The replay protection that its nodes run.
     pub protection: Protected,
     /// The protection's configuration.
     pub config: Entry,
     /// The nodes, by id.
-    #[doc(hidden)]
     pub nodes: Vec<NodePlan>,
     /// The links that exist.
-    #[doc(hidden)]
     pub links: Vec<LinkPlan>,
     /// If this is a minimal case, the id of the invariant that it violates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shows: Option<String>,
     /// Present if it is a regression case.
-    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regression: Option<Regression>,
     /// Workload and attacker actions, in order of id.
-    #[doc(hidden)]
     pub actions: Vec<Action>,
     /// Faults, in order of id.
-    #[doc(hidden)]
     pub faults: Vec<Fault>,
     /// The time by which all faults have ended.
     pub quiesce_us: u64,
@@ -131,41 +119,80 @@ pub struct Plan {
     /// The ceiling of each tolerated deviation. Exceeding it violates the invariant.
     pub deviations: BTreeMap<String, u64>,
     /// The swarm level chosen for each kind of fault, for information only. Empty without swarm.
-    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "swarm::Levels::is_empty")]
     pub swarm: swarm::Levels,
+    /// The details of the disks that `profile` lacks.
+    #[serde(rename = "groundhog_disk_model", default, skip_serializing_if = "Option::is_none")]
+    pub disk_model: Option<disk_model::DiskModel>,
+    /// The costs of the processors that `profile` lacks.
+    #[serde(rename = "groundhog_processor", default, skip_serializing_if = "Option::is_none")]
+    pub processor_model: Option<processor_model::ProcessorModel>,
+    /// What a crash leaves, and what is replayed after it.
+    #[serde(
+        rename = "groundhog_crashes",
+        default = "crash_model::CrashModel::oldest",
+        skip_serializing_if = "crash_model::CrashModel::is_oldest"
+    )]
+    pub crashes: crash_model::CrashModel,
+    /// The rules for drain passes and for the end of the run.
+    #[serde(rename = "groundhog_ending", default, skip_serializing_if = "is_default")]
+    pub ending: ending::Ending,
+    /// The settings that generation changed or left unused.
+    #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]
+    pub adjusted: Vec<Adjustment>,
+    /// The actions and faults that each entry of the scenario's script became.
+    #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]
+    pub script: Vec<script::EntryTrace>,
+    /// The messages of a traffic log.
+    #[serde(rename = "groundhog_log", default, skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<traffic::LoggedFlow>,
+    /// Whether it is run from a file. It then takes no settings and may have been edited, so `adjusted` is not
+    /// reported.
+    #[serde(skip)]
+    pub is_fixed: bool,
     /// Additional protection-specific fields.
-    ///
-    /// The plan keeps its disk model and crash rules if you assign a new entry to this field or to `config`.
-    /// To replace both, use [`Entry::change`] for one of them. The `own` of another plan brings that plan's
-    /// disk model and crash rules with it.
+    #[serde(flatten)]
     pub own: Entry,
 }
 
-/// The parts of a plan that have no public field. In JSON, the prefix `groundhog_` avoids a collision with a
-/// field of a third-party protection.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Extensions {
-    #[serde(rename = "groundhog_disk_model", default, skip_serializing_if = "Option::is_none")]
-    pub disk_model: Option<disk_model::DiskModel>,
-    #[serde(rename = "groundhog_processor", default, skip_serializing_if = "Option::is_none")]
-    pub processor_model: Option<processor_model::ProcessorModel>,
-    #[serde(rename = "groundhog_crashes", default, skip_serializing_if = "Option::is_none")]
-    pub crash_model: Option<crash_model::CrashModel>,
-    #[serde(rename = "groundhog_ending", default, skip_serializing_if = "Option::is_none")]
-    pub ending: Option<ending::Ending>,
-    #[serde(rename = "groundhog_adjusted", default, skip_serializing_if = "Vec::is_empty")]
-    pub adjustments: Vec<Adjustment>,
-    #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]
-    pub script: Vec<script::EntryTrace>,
-    #[serde(rename = "groundhog_log", default, skip_serializing_if = "Vec::is_empty")]
-    pub log: Vec<traffic::LoggedFlow>,
-    /// See [`Plan::mark_as_fixed`].
-    #[serde(skip)]
-    pub is_fixed: bool,
+impl Plan {
+    /// Creates a plan without nodes, actions or faults.
+    pub fn new(scenario: &str, protection: Protected, profile: Profile) -> Self {
+        Self {
+            format: FORMAT,
+            groundhog: env!("CARGO_PKG_VERSION").to_owned(),
+            scenario: scenario.to_owned(),
+            seed: 0,
+            schedule_seed: 0,
+            bugs: Vec::new(),
+            crypto: Crypto::KeyedHash,
+            profile,
+            protection,
+            config: Entry::default(),
+            nodes: Vec::new(),
+            links: Vec::new(),
+            shows: None,
+            regression: None,
+            actions: Vec::new(),
+            faults: Vec::new(),
+            quiesce_us: 0,
+            end_us: 0,
+            deviations: BTreeMap::new(),
+            swarm: swarm::Levels::default(),
+            disk_model: None,
+            processor_model: None,
+            crashes: crash_model::CrashModel::default(),
+            ending: ending::Ending::default(),
+            adjusted: Vec::new(),
+            script: Vec::new(),
+            log: Vec::new(),
+            is_fixed: false,
+            own: Entry::default(),
+        }
+    }
 }
 
 /// A scheduled action of the workload or of an attacker.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action<A = Entry> {
     /// Its id, which stays the same when the shrinker removes other actions.
@@ -180,7 +207,6 @@ pub struct Action<A = Entry> {
 }
 
 /// Why a plan is in the regression corpus.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Regression {

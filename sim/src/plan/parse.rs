@@ -4,12 +4,12 @@
 //! in format 1 is migrated, and a seed is restored if a tool that stores numbers as doubles has rounded it.
 
 use super::check::ensure;
+use super::crash_model::CrashModel;
 use super::script::fill_defaults;
 use super::{
-    Action, Entry, Extensions, FORMAT, Fault, FaultKind, LinkPlan, NodePlan, Plan, PlanError, exact_seeds,
+    Action, Entry, FORMAT, Fault, FaultKind, LinkPlan, NodePlan, Plan, PlanError, exact_seeds, format_1,
     outline,
 };
-use crate::compat::plan_format_1;
 use crate::plan::fragment;
 use crate::protection::Protected;
 use serde::Deserialize;
@@ -61,7 +61,7 @@ fn parse(text: &str) -> Result<Plan, PlanError> {
         // The plan needs an edit, or the text has no outline because it lacks the shape of a plan.
         _ => serde_json::from_str(text)?,
     };
-    let was_migrated = plan_format_1::migrate(&mut json);
+    let was_migrated = format_1::migrate(&mut json);
     check_format(&json)?;
     let had_rounded_seed = exact_seeds::restore(&mut json)?;
     if was_migrated {
@@ -79,12 +79,12 @@ struct Lists {
     links: Vec<LinkPlan>,
     actions: Vec<Action>,
     faults: Vec<Fault>,
+    groundhog_crashes: Option<CrashModel>,
 }
 
-/// Finds an error with its line, by reading parts of the plan alone. As a part of the whole, the extensions are
-/// buffered until its last line, and edited JSON has no lines at all.
+/// Finds an error with its line, which edited JSON lacks.
 fn locate(text: &str) -> Option<serde_json::Error> {
-    serde_json::from_str::<Extensions>(text).err().or_else(|| serde_json::from_str::<Lists>(text).err())
+    serde_json::from_str::<Lists>(text).err()
 }
 
 /// Whether the plan has the old format or a rounded seed.

@@ -13,15 +13,15 @@ pub(crate) const MAX_RESUME_WAIT_NS: u64 = 500_000;
 /// The settings of every node's processor, which are sampled from the keys of `[machines]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ProcessorModel {
+pub struct ProcessorModel {
     /// The time of one admission, apart from cryptography and decoding.
-    pub admission_ns: u64,
+    pub(crate) admission_ns: u64,
     /// The time for which a disk operation other than a flush occupies a core.
-    pub file_cpu_ns: u64,
+    pub(crate) file_cpu_ns: u64,
     /// The time for which a flush occupies a core.
-    pub flush_cpu_ns: u64,
+    pub(crate) flush_cpu_ns: u64,
     /// The number of further cores that run disk operations, but no tasks.
-    pub spare_cores: u8,
+    pub(crate) spare_cores: u8,
 }
 
 impl ProcessorModel {
@@ -47,6 +47,6 @@ impl ProcessorModel {
 
 impl Plan {
     pub(crate) fn processor_model(&self) -> ProcessorModel {
-        self.extensions().processor_model.unwrap_or_default()
+        self.processor_model.unwrap_or_default()
     }
 }

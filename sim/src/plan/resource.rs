@@ -43,21 +43,20 @@ fn halve<T: Serialize + DeserializeOwned>(model: &mut T, suffix: &str) {
 
 impl Plan {
     /// The plan in which all nodes or links have twice as much of a resource. `None` if it does not limit that.
-    #[doc(hidden)]
     pub fn with_twice(&self, resource: Resource) -> Option<Self> {
         let mut plan = self.clone();
         match resource {
             // More cores would not help the work of a single task.
             Resource::Processor => {
                 halve(&mut plan.profile.costs, "_ns");
-                plan.change_extensions(|extensions| halve(&mut extensions.processor_model, "_ns"));
+                halve(&mut plan.processor_model, "_ns");
                 if self.protection.is_external() {
                     plan.config.change(|config: &mut Value| halve(config, "cpu_us"));
                 }
             }
             Resource::Disk => {
                 halve(&mut plan.profile.disk_latency, "_ns");
-                plan.change_extensions(|extensions| halve(&mut extensions.disk_model, "_ns"));
+                halve(&mut plan.disk_model, "_ns");
             }
             Resource::Link => plan.double_bandwidths(),
             Resource::LaneWindow => {}

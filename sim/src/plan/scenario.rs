@@ -6,13 +6,17 @@
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
-use super::{Crypto, DiskProfile};
+use super::keys::properties::{DurationPart, ExecSupport, Subject, Topology};
+use super::script::Script;
+use super::traffic::log::Log;
+use super::{Crypto, DiskProfile, Notation};
 use crate::protection::Protected;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 /// One key of a section.
-#[derive(Debug)]
 pub struct Key {
     /// Its section and its name, such as `links.channels`.
     pub path: &'static str,
@@ -23,8 +27,70 @@ pub struct Key {
     /// The value used if a scenario omits the key.
     pub default: i64,
     /// The kind of fault whose amount it sets, for swarm testing.
-    #[doc(hidden)]
     pub kind: Option<Kind>,
+    /// How its value is written.
+    pub notation: Notation,
+    /// It is reported as unused unless one of these keys is on, or a fault occurs that `lasts` by it. The
+    /// report suggests the first.
+    pub(crate) needs: &'static [&'static Key],
+    /// A second list, of which one key must be on as well.
+    pub(crate) also_needs: &'static [&'static Key],
+    /// A value that turns it on, if [`example_value`](super::keys::example_value) would not find a useful one.
+    pub(crate) example: Option<&'static str>,
+    /// It is reported as unused in any other network.
+    pub(crate) topology: Topology,
+    /// What the faults or bursts that it counts are aimed at under steady traffic.
+    pub(crate) aim: Subject,
+    /// The parts that add up to the duration of one aimed fault or burst. The run is lengthened to hold it.
+    pub(crate) lasts: &'static [DurationPart],
+    /// Whether enabling it makes a scenario send messages.
+    pub sends: bool,
+    /// Whether it may be positive for an external program.
+    pub(crate) exec: ExecSupport,
+    /// Why it has no swarm kind. A test requires either of every key in a section of faults.
+    #[cfg_attr(not(all(test, feature = "streams")), allow(dead_code))]
+    pub(crate) no_swarm: &'static str,
+}
+
+impl Key {
+    /// Creates an integer key. [`section!`](crate::section) calls this.
+    pub const fn new(
+        path: &'static str,
+        about: &'static str,
+        range: RangeInclusive<i64>,
+        default: i64,
+        kind: Option<Kind>,
+    ) -> Self {
+        Self {
+            path,
+            about,
+            range,
+            default,
+            kind,
+            notation: Notation::Integer,
+            needs: &[],
+            also_needs: &[],
+            example: None,
+            topology: Topology::Any,
+            aim: Subject::Unplaced,
+            lasts: &[],
+            sends: false,
+            exec: ExecSupport::Always,
+            no_swarm: "",
+        }
+    }
+
+    /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.
+    pub fn format(&self, value: i64) -> String {
+        self.notation.format(value)
+    }
+}
+
+/// Keys refer to each other, so this shows only the path.
+impl fmt::Debug for Key {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.path)
+    }
 }
 
 /// A kind of fault that swarm testing switches off in some seeds, and multiplies in others (the *heavy*
@@ -103,6 +169,10 @@ pub struct Scenario {
     pub disk: Vec<(DiskProfile, u32)>,
     /// The value or distribution of each key that the scenario sets, by path. Other keys have their defaults.
     pub draws: BTreeMap<&'static str, Draw>,
+    /// The actions and faults at given nodes and times.
+    pub script: Script,
+    /// The log that is its load.
+    pub log: Option<Arc<Log>>,
     /// When several scenarios are run together, how many of 1,000 seeds this one gets.
     pub seeds_per_thousand: u32,
     /// How often each tolerated deviation may occur in one run.
@@ -124,6 +194,8 @@ impl Scenario {
             crypto: vec![(Crypto::KeyedHash, 1)],
             disk: vec![(DiskProfile::Strict, 1)],
             draws: BTreeMap::new(),
+            script: Script::default(),
+            log: None,
             seeds_per_thousand: 1_000,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),
@@ -132,12 +204,16 @@ impl Scenario {
 
     /// The distribution of a key, or its default.
     pub fn distribution(&self, key: &Key) -> Draw {
-        self.draws.get(key.path).cloned().unwrap_or(Draw::Fixed(key.default))
+        self.get(key.path).cloned().unwrap_or(Draw::Fixed(key.default))
+    }
+
+    /// The value that it gives a key, or a field of its script such as `script.4.down_us`.
+    pub fn get(&self, path: &str) -> Option<&Draw> {
+        self.draws.get(path).or_else(|| self.script.value(path))
     }
 
     /// Scales a count from `counts_for` nodes to this scenario's number of nodes. A positive count never
     /// becomes zero.
-    #[doc(hidden)]
     pub fn for_nodes(&self, count: u64) -> u64 {
         let scaled = u128::from(count) * u128::from(self.nodes) / u128::from(self.counts_for.max(1));
         let scaled = u64::try_from(scaled).unwrap_or(u64::MAX);
@@ -148,7 +224,6 @@ impl Scenario {
     ///
     /// # Panics
     /// If the sampled value does not fit into `T`.
-    #[doc(hidden)]
     pub fn roll<T: TryFrom<i64>>(&self, key: &Key, dice: &mut Dice) -> T {
         let value = self.draws.get(key.path).map_or(key.default, |distribution| distribution.roll(dice));
         T::try_from(value).unwrap_or_else(|_| panic!("{} is {value}", key.path))
@@ -191,7 +266,7 @@ pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 #[macro_export]
 macro_rules! section {
     (
-        #[doc = $about:literal] $(#[$attribute:ident])? $static_name:ident $type:ident $section:ident {
+        #[doc = $about:literal] $static_name:ident $type:ident $section:ident {
             $(
                 #[doc = $key_about:literal]
                 $key:ident = $default:expr, $range:expr
@@ -199,23 +274,21 @@ macro_rules! section {
             )*
         }
     ) => {
-        #[doc = $about]
-        #[derive(Debug)]
-        $(#[$attribute])?
-        pub struct $type {
-            $( #[doc = $key_about] pub $key: $crate::plan::Key, )*
-        }
+        $crate::section!(@type $about $static_name $type $section $($key_about $key)*);
 
         #[doc = $about]
         pub static $static_name: $type = $type {
-            $( $key: $crate::plan::Key {
-                path: concat!(stringify!($section), ".", stringify!($key)),
-                about: $key_about.trim_ascii(),
-                range: $range,
-                default: $default,
-                kind: $crate::section!(@kind $section $key_about, $($kind $heavy [$($kind_about)?] $($($with)+)?)?),
-            }, )*
+            $( $key: $crate::section!(
+                @key $section $key $key_about $default, $range, $($kind $heavy [$($kind_about)?] $($($with)+)?)?
+            ), )*
         };
+    };
+    (@type $about:literal $static_name:ident $type:ident $section:ident $($key_about:literal $key:ident)*) => {
+        #[doc = $about]
+        #[derive(Debug)]
+        pub struct $type {
+            $( #[doc = $key_about] pub $key: $crate::plan::Key, )*
+        }
 
         impl $type {
             /// The section.
@@ -226,7 +299,16 @@ macro_rules! section {
             };
         }
     };
-    // Internal rules. `@about` is a kind's description, which defaults to that of its key.
+    (@key $section:ident $key:ident $about:literal $default:expr, $range:expr, $($kind:tt)*) => {
+        $crate::plan::Key::new(
+            concat!(stringify!($section), ".", stringify!($key)),
+            $about.trim_ascii(),
+            $range,
+            $default,
+            $crate::section!(@kind $section $about, $($kind)*),
+        )
+    };
+    // `@about` is a kind's description, which defaults to that of its key.
     (@about $key_about:literal) => { $key_about.trim_ascii() };
     (@about $key_about:literal $about:literal) => { $about };
     // `@kind` is the value of `Key::kind`: `None` unless the key has a `=> "kind"` part.

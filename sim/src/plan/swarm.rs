@@ -96,7 +96,7 @@ impl Intensity {
     }
 
     /// Whether this kind of fault is disabled.
-    pub fn is_off(self) -> bool {
+    pub(crate) fn is_off(self) -> bool {
         self.level == Level::Off
     }
 
@@ -128,7 +128,7 @@ impl Intensity {
 
     /// Scales a share per 1,000 that must not cover all cases. Heavy multiplies it, but does not raise it
     /// above 500.
-    pub fn thin_share(self, per_mille: u64) -> u64 {
+    pub(crate) fn thin_share(self, per_mille: u64) -> u64 {
         self.scale(per_mille, 0, |share| {
             let multiplied = share.max(1).saturating_mul(self.heavy_factor);
             multiplied.min(share.max(MAX_HEAVY_THIN_PER_MILLE))

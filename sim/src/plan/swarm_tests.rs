@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::plan::series::keys::SeriesKeys;
-use crate::plan::{Draw, Kind, keys};
+use crate::plan::{Draw, Kind};
 use crate::protection::Protection;
 use crate::protections::streams::Streams;
 
@@ -17,9 +17,8 @@ fn every_fault_key_has_a_kind_or_a_reason_for_having_none() {
         Vec::from_iter(SeriesKeys::all().iter().flat_map(|keys| keys.section.keys).map(|key| key.path));
     for key in Streams.vocabulary().keys().filter(|key| !series_keys.contains(&key.path)) {
         let is_fault_key = FAULT_SECTIONS.iter().any(|section| key.path.starts_with(section));
-        let properties = keys::all().find(|properties| properties.key.path == key.path).expect(key.path);
         assert!(
-            !is_fault_key || key.kind.is_some() == properties.no_swarm.is_empty(),
+            !is_fault_key || key.kind.is_some() == key.no_swarm.is_empty(),
             "{}: must have either a swarm kind or `no_swarm`",
             key.path
         );

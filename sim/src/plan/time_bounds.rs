@@ -37,7 +37,6 @@ impl Plan {
     /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has
     /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`](super::Profile::disk_latency) to bound
     /// a duration.
-    #[doc(hidden)]
     pub fn disk_latency_bound(&self) -> DiskLatency {
         // The processor time of the operations can delay the work that follows them, and may have only one core.
         let processor = self.processor_model();

@@ -7,7 +7,8 @@ use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects};
 use crate::sorted::SortedMap;
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
-use groundhog_engine::host::observe::{NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
 use std::fmt;
 
 /// The note that a packet was handed to the program. It starts the horizon of a guarantee, so it is recorded

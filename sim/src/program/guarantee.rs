@@ -97,7 +97,7 @@ impl Guarantee {
             if has_key(section, key) { draft.roll(key, &mut draft.dice(key.path, 0)) } else { key.default }
         });
         if guarantee != Self::default() {
-            draft.check_dependencies(&[GuaranteeKeys::PROPERTIES]);
+            draft.check_dependencies(&[GuaranteeKeys::SECTION]);
             draft.own.change(|fields: &mut PlanFields| fields.guarantee = guarantee);
         }
         guarantee

@@ -24,11 +24,12 @@ mod record_damage;
 pub(crate) mod service;
 pub(crate) mod service_events;
 pub(crate) mod settle_time;
+#[expect(missing_docs, reason = "it is internal")]
 pub(crate) mod survey;
 pub(crate) mod tested_topics;
 pub(crate) mod transport;
 mod work;
-mod workload;
+pub(crate) mod workload;
 
 pub use abilities::{Abilities, Forge};
 pub use adapter::protected;
@@ -41,17 +42,13 @@ pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
-pub use survey::Survey;
-#[doc(hidden)]
-pub use survey::{DirectTest, DirectVerdict, RequiredMemory};
 pub(crate) use transport::drills;
 pub use work::{ControlMessage, Message, Packet, Work};
 #[cfg(feature = "external")]
 pub(crate) use workload::add_action;
 #[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
-#[doc(hidden)]
-pub use workload::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
+pub(crate) use workload::{Act, Burst, RecordedPacket, ReplayMode};
 
 /// The imports that most programs and their invariants need.
 pub mod prelude {

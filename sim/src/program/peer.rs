@@ -21,9 +21,8 @@ use crate::world::{Node, World};
 use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::Host;
-use groundhog_engine::host::observe::NodeLookup;
-use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
+use groundhog_engine::identity::{Did, NodeLookup};
 use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::task::{Poll, Waker};
@@ -91,7 +90,7 @@ impl Peer {
 
     #[cfg(feature = "guard")]
     pub(crate) fn has_journal_fence(&self) -> bool {
-        self.node.shared().with(|world| world.plan.crash_model().journal_fence)
+        self.node.shared().with(|world| !world.plan.crashes.legacy.unfenced_journal)
     }
 
     /// This node's signing key, which is the same in every boot.
@@ -298,10 +297,6 @@ impl Peer {
 
     /// Declares the name that this node's engine uses for a message. `name` builds it, and is called only if
     /// the run captures logs.
-    #[cfg_attr(
-        not(any(feature = "external", feature = "guard", feature = "registry", feature = "receipts")),
-        expect(dead_code, reason = "only the built-in programs declare names")
-    )]
     pub(crate) fn alias(
         &self,
         message: MessageId,
@@ -312,10 +307,6 @@ impl Peer {
     }
 
     /// Names the fault behind the next refusal or loss of a message.
-    #[cfg_attr(
-        not(any(feature = "guard", feature = "registry", feature = "receipts")),
-        expect(dead_code, reason = "only the built-in programs trace their refusals")
-    )]
     pub(crate) fn trace(&self, message: MessageId, find: impl FnOnce(&Causes, &Trail) -> Option<PeriodId>) {
         self.node.alive(|world| world.trace(Some(message), find));
     }
@@ -325,7 +316,7 @@ impl Peer {
     pub(crate) async fn due<T>(&self, limit_ms: u64, work: impl Future<Output = T>) -> T {
         /// Allows for a clock that runs at half speed.
         const TRUE_NS_PER_MS: u64 = 2_000_000;
-        if self.node.alive(|world| world.plan.ending().awaits_work) != Some(true) {
+        if self.node.alive(|world| world.plan.ending.awaits_work) != Some(true) {
             return work.await;
         }
         self.node.alive(|world| {

@@ -3,7 +3,9 @@
 use super::event::NodeEvent;
 use crate::ledger::event::{Copy as CopyLabel, DiagramStep, Observation};
 use crate::units::{Life, MessageId, NodeId, SimTime};
-use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::Encode;
 use std::any::Any;
 use std::fmt;
 
@@ -34,7 +36,6 @@ pub(crate) struct Finding {
 }
 
 #[derive(Clone, Copy, Debug)]
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs are services"))]
 pub(crate) enum Fact {
     /// Its sender did not get the acknowledgement.
     AcknowledgementLost,
@@ -83,7 +84,7 @@ impl Reported for Response {
     }
 }
 
-impl observe::Event for Response {
+impl groundhog_engine::internal::host::observe::Event for Response {
     fn kind(&self) -> u8 {
         RESPONSE_KIND
     }
@@ -133,7 +134,7 @@ impl Reported for Finding {
     }
 }
 
-impl observe::Event for Finding {
+impl groundhog_engine::internal::host::observe::Event for Finding {
     fn kind(&self) -> u8 {
         FINDING_KIND
     }

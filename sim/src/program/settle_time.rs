@@ -3,8 +3,9 @@
 //! The estimate is an upper bound: it assumes that all work is still queued when the last fault ends
 //! (`quiesce_us`) or the last message is due, and adds the time of the slowest link and of the busiest node.
 
-use super::workload::{Burst, ParsedAction};
+use super::workload::Burst;
 use crate::plan::{Action, LinkPlan, Plan};
+use crate::program::workload::Act;
 use crate::sorted::SortedMap;
 
 /// The number of signature verifications that the estimate allows for each message, besides one signature. It
@@ -16,23 +17,24 @@ const OVERHEAD_BYTES: u64 = 1_024;
 
 /// All bursts of the plan. A replay, forgery, retry or race counts as a burst of one packet.
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
-    plan.actions.iter().filter_map(|action| match ParsedAction::parse(&action.act).ok()? {
-        ParsedAction::Send(burst) => Some((action, burst)),
-        ParsedAction::NumberGaps { to, count, every_us } => {
-            Some((action, Burst { to, count, every_us, bytes: 0 }))
+    plan.actions.iter().filter_map(|action| match action.act.read_cached().ok()? {
+        Act::Send(burst) => Some((action, burst)),
+        Act::NumberGaps { to, count, every_us } => Some((action, Burst::new(to, count, every_us, 0))),
+        replay @ (Act::Replay(_) | Act::Redirect { .. }) => {
+            Some((action, Burst::new(replay.replayed()?.1, 1, 0, 0)))
         }
-        ParsedAction::Replay { target: to, .. }
-        | ParsedAction::Tamper { to, .. }
-        | ParsedAction::Retry { to, .. }
-        | ParsedAction::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
+        Act::Forge { to, .. } | Act::Alter { to, .. } | Act::Retry { to, .. } | Act::Race { to, .. } => {
+            Some((action, Burst::new(to, 1, 0, 0)))
+        }
         // A restore sends nothing. Replays of accepted packets need no estimate, and neither do drills, because
         // the run is extended until they have ended.
-        ParsedAction::Drill { .. }
-        | ParsedAction::Hold(_)
-        | ParsedAction::Jobs { .. }
-        | ParsedAction::LateCrashes
-        | ParsedAction::ReplayAccepted(_)
-        | ParsedAction::Restore(_) => None,
+        Act::Probe { .. }
+        | Act::Stall { .. }
+        | Act::Hold(_)
+        | Act::Jobs { .. }
+        | Act::LateCrashes
+        | Act::ReplayAccepted(_)
+        | Act::PutBack(_) => None,
     })
 }
 
@@ -69,8 +71,7 @@ pub(super) fn estimate_idle_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) ->
     let busiest_node_us = work_ms(most_packets).saturating_mul(1_000);
     let idle_us = last_due_us.saturating_add(slowest_link_us).saturating_add(busiest_node_us);
     // Replays of accepted packets extend the run only once they have begun.
-    let is_replay =
-        |action: &&Action| matches!(ParsedAction::parse(&action.act), Ok(ParsedAction::ReplayAccepted(_)));
+    let is_replay = |action: &&Action| matches!(action.act.read_cached(), Ok(Act::ReplayAccepted(_)));
     let later_replays = plan.actions.iter().filter(|action| action.at_us >= idle_us).filter(is_replay);
     later_replays.map(|action| action.at_us.saturating_add(1)).max().unwrap_or(idle_us)
 }

@@ -19,36 +19,16 @@ use crate::untested::{LONG_RUN_MESSAGES, Tested, Topic};
 /// A value that a node passes to [`TestedTopics`] with `World::observe`. Invariants do not see it.
 pub(crate) enum TopicReport {
     /// The topic has reached the program.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only an external program reports this")
-    )]
     Tried(Topic),
     /// The topic cannot be tested with this program, or with the way in which it is run.
     Unavailable(Topic),
     /// The topic is counted for this program, although it is not for every program.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only an external program reports this")
-    )]
     Applies(Topic),
     /// The topic is not counted for this program.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only an external program reports this")
-    )]
     Irrelevant(Topic),
     /// The node could not use its server for the packet that it is deciding.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only an external program reports this")
-    )]
     ServerUnavailable,
     /// The program is an HTTP service whose requests are signed.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only an external program reports this")
-    )]
     Signed,
     /// Another replica gets a copy of a request that has been held since this time.
     Held { since: SimTime },

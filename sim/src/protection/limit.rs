@@ -23,8 +23,8 @@ pub struct Limit {
 }
 
 /// What a limit declares besides its key. The methods of [`Limit`] describe the fields.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Facts {
     pub gauges: Vec<Gauge>,
     pub reasons: Vec<&'static str>,
@@ -42,8 +42,8 @@ pub struct Facts {
 }
 
 /// How `size` finds the use of a limit.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Usage {
     /// The peak of its gauge while the limit is lifted.
     Lifted,
@@ -68,8 +68,8 @@ pub enum Usage {
     Unsized,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Tokens {
     MessagesOfStream,
     BytesOfStream,
@@ -77,8 +77,8 @@ pub enum Tokens {
 }
 
 /// The most detailed property of the load that decides the use of a limit.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub enum Driver {
     #[default]
     Messages,
@@ -89,8 +89,8 @@ pub enum Driver {
 }
 
 /// What a limit counts, which decides how its use continues after the end of a log.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Content {
     #[default]
     Other,
@@ -105,8 +105,8 @@ pub enum Content {
 }
 
 /// The meaning of the value 0.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Zero {
     #[default]
     Literal,
@@ -115,8 +115,8 @@ pub enum Zero {
 }
 
 /// The traffic with which a random script fills a limit.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Filler {
     /// Messages of one sender.
     Messages,
@@ -182,7 +182,7 @@ impl Limit {
 /// What only the built-in protections need. A build may have none of them, so these are not private.
 #[doc(hidden)]
 impl Limit {
-    pub fn without_key(name: &'static str, usage: Usage) -> Self {
+    pub(crate) fn without_key(name: &'static str, usage: Usage) -> Self {
         Self { name, key: None, facts: Facts::default() }.sized(usage)
     }
 
@@ -191,7 +191,7 @@ impl Limit {
         self
     }
 
-    pub fn driven_by(mut self, driver: Driver) -> Self {
+    pub(crate) fn driven_by(mut self, driver: Driver) -> Self {
         self.facts.driver = driver;
         self
     }
@@ -201,13 +201,13 @@ impl Limit {
         self
     }
 
-    pub fn with_zero(mut self, zero: Zero) -> Self {
+    pub(crate) fn with_zero(mut self, zero: Zero) -> Self {
         self.facts.zero = zero;
         self
     }
 
     /// The limit does not exist in a scenario in which `switch` is 0.
-    pub fn only_with(mut self, switch: &'static Key) -> Self {
+    pub(crate) fn only_with(mut self, switch: &'static Key) -> Self {
         self.facts.switch = Some(switch);
         self
     }
@@ -218,7 +218,7 @@ impl Limit {
         self
     }
 
-    pub fn filled_by(mut self, filler: Filler) -> Self {
+    pub(crate) fn filled_by(mut self, filler: Filler) -> Self {
         self.facts.filler = Some(filler);
         self.shrunk()
     }

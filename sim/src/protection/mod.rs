@@ -7,14 +7,13 @@
 //! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
 //! disks and clocks.
 
-mod limit;
-mod vocabulary;
+pub(crate) mod limit;
+pub(crate) mod vocabulary;
 
 pub use limit::Limit;
-#[doc(hidden)]
-pub use limit::{Content, Driver, Facts, Filler, LimitRefusal, Tokens, Usage, Zero};
-#[doc(hidden)]
-pub use vocabulary::{Detectors, Vocabulary};
+pub use limit::Usage;
+pub(crate) use limit::{Content, Driver, Filler, Tokens, Zero};
+pub(crate) use vocabulary::{Detectors, Vocabulary};
 
 use crate::invariants::InvariantSelection;
 use crate::invariants::of_world::REST;
@@ -37,7 +36,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 /// A protection's state and event readers for one run.
-#[doc(hidden)]
 pub struct Setup {
     /// State that outlives node crashes. [`World::protection_state`] returns it.
     pub kept: Box<dyn Any + Send>,
@@ -62,7 +60,6 @@ impl Setup {
 }
 
 /// Generates and validates a protection's plans, runs its nodes, and receives the world's callbacks.
-#[doc(hidden)]
 pub trait Protection: Send + Sync + 'static {
     // Describing the protection, and generating and validating its plans.
 
@@ -74,33 +71,28 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Estimates the CPU time behind an event, in packets, for the budget of a survey. Real time would make the
     /// result depend on the machine.
-    #[doc(hidden)]
     fn work_of(&self, event: &Event<'_>) -> u64 {
         u64::from(matches!(event, Event::Intended { .. }))
     }
 
     /// Whether its nodes are real processes. Their runs are slow, and the bytes that they write may differ
     /// between runs. Shrinking therefore tries fewer schedules, and sweeps sample disk images.
-    #[doc(hidden)]
     fn is_external(&self) -> bool {
         false
     }
 
     /// The node that keeps the state of all others, if the plan has one. No action names it, but every run
     /// needs it.
-    #[doc(hidden)]
     fn server(&self, _plan: &Plan) -> Option<NodeId> {
         None
     }
 
     /// The actions and faults that a script can have, besides the faults that all protections share.
-    #[doc(hidden)]
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {
         Vec::new()
     }
 
     /// The keys that have another default in a scenario with a script.
-    #[doc(hidden)]
     fn script_defaults(&self) -> Vec<(&'static Key, i64)> {
         Vec::new()
     }
@@ -176,14 +168,8 @@ pub trait Protection: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether the protection reads and validates this action's `options` itself. If it does not, and the
-    /// protection has an instrument, the options must be the schedule of the action's steady traffic.
-    fn reads_options(&self, _action: &Entry) -> bool {
-        false
-    }
-
     /// Describes an action, such as `node 0 joins the ring`.
-    fn told(&self, node: NodeId, action: &Entry) -> String {
+    fn describe_action(&self, node: NodeId, action: &Entry) -> String {
         format!("{node}: {}", action.describe_fields())
     }
 
@@ -193,11 +179,10 @@ pub trait Protection: Send + Sync + 'static {
     }
 
     /// Doubles a resource in those parts of a plan that only the protection can read.
-    #[doc(hidden)]
     fn double(&self, _resource: crate::plan::Resource, _plan: &mut Plan) {}
 
     /// Describes a protection-specific fault, whose own fields are `fields`.
-    fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
+    fn describe_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
         FaultDescription::of_fields(fields)
     }
 

@@ -7,7 +7,6 @@ use groundhog_engine::bugs::{Bug, Bugs};
 
 /// The ids of the invariants that detect an injected bug: an outcome invariant, which reads only observed
 /// events and the disk, and optionally a mechanism invariant, which also reads the engine's reports.
-#[doc(hidden)]
 pub type Detectors = (&'static str, Option<&'static str>);
 
 /// Describes a protection to scenario readers, the shrinker and reports.
@@ -16,7 +15,6 @@ pub type Detectors = (&'static str, Option<&'static str>);
 /// have fixed meanings. In an action, `do` is its kind, `count` its repetitions and `every_us` their
 /// interval. Any field ending in `_us` holds microseconds. In the configuration, `clock_tolerance_ms` is the
 /// maximum clock skew.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Vocabulary {
     /// All scenario sections, including the common ones.
@@ -64,7 +62,7 @@ impl Vocabulary {
     }
 
     /// The invariants that detect `bug`, if it belongs to this protection and they are declared.
-    pub fn detectors(&self, bug: Bug) -> Option<Detectors> {
+    pub(crate) fn detectors(&self, bug: Bug) -> Option<Detectors> {
         let detected_by = self.detected_by?;
         self.bugs.contains(&bug).then(|| detected_by(bug))
     }

@@ -10,30 +10,23 @@ mod edge_calls;
 #[cfg(any(feature = "registry", feature = "receipts"))]
 mod extra_host;
 #[cfg(feature = "guard")]
-#[doc(hidden)]
-pub mod guard;
+pub(crate) mod guard;
 #[cfg(feature = "receipts")]
-#[doc(hidden)]
-pub mod receipts;
+pub(crate) mod receipts;
 #[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
 mod refusal_kinds;
-mod registered;
+pub(crate) mod registered;
 #[cfg(feature = "registry")]
-#[doc(hidden)]
-pub mod registry;
+pub(crate) mod registry;
 mod resolve;
 #[cfg(feature = "streams")]
-#[doc(hidden)]
 pub mod streams;
 
 pub use registered::{all, register};
-#[doc(hidden)]
-pub use registered::{bring, bug, bugs, coverage, detected_by, deviations, invariants};
 
 use crate::protection::Protected;
 
 /// The id of the protection that makes random calls of the engines.
-#[doc(hidden)]
 pub const RANDOM_CALLS: &str = "calls";
 
 /// The protections enabled in this build.

@@ -5,11 +5,6 @@
 //! code and build time. These types behave like the standard ones, with a fraction of the code. The public
 //! API uses the standard ones.
 
-#![cfg_attr(
-    not(feature = "default"),
-    allow(dead_code, reason = "only the built-in protections use some methods")
-)]
-
 mod iter;
 mod map;
 mod order;

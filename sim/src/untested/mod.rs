@@ -64,17 +64,14 @@ pub struct Untested {
     pub remedy: String,
     /// Whether it is a limit of `exec` that no user can lift.
     #[serde(skip)]
-    #[doc(hidden)]
     pub is_fixed_limit: bool,
 }
 
 /// The start of a [`listing`].
-#[doc(hidden)]
 pub const LABEL: &str = "not tested   ";
 
 /// Formats the `not tested` part of a summary, with a line for each topic. `wrap` gets the text of a line and
 /// its indentation.
-#[doc(hidden)]
 pub fn listing(topics: &[Untested], wrap: impl Fn(&str, usize) -> String) -> String {
     let line = |(index, topic): (usize, &Untested)| {
         let label = if index == 0 { LABEL } else { "" };
@@ -145,7 +142,6 @@ impl Tested {
     }
 
     /// Whether the runs were of an external program. Only such programs have the topic `CpuTime`.
-    #[doc(hidden)]
     pub fn is_external(&self) -> bool {
         self.tried.contains_key(&Topic::CpuTime)
     }

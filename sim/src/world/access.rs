@@ -23,7 +23,7 @@ impl World {
     }
 
     /// The number of clock adjustments so far, on all nodes. Each one invalidates predicted clock readings.
-    pub const fn clock_changes(&self) -> u64 {
+    pub(crate) const fn clock_changes(&self) -> u64 {
         self.faults.clock_changes
     }
 
@@ -34,7 +34,7 @@ impl World {
 
     /// The node's disk, for changes that take no simulated time and record no events. A fault should use
     /// `tamper_with_disk` instead, which records its effects for the invariants.
-    pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
+    pub(crate) fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         // The caller may change the disk, so the cached states that a crash could leave become invalid.
         self.invalidate_crash_states();
         self.storage.disk_mut(node)
@@ -57,7 +57,13 @@ impl World {
     ///
     /// # Panics
     /// If the node is down.
-    pub fn crash_for_fault(&mut self, fault_index: usize, node: NodeId, crash_kind: Death, down_us: u64) {
+    pub(crate) fn crash_for_fault(
+        &mut self,
+        fault_index: usize,
+        node: NodeId,
+        crash_kind: Death,
+        down_us: u64,
+    ) {
         let survival = Survival::of_fault(&self.plan, fault_index, node, self.life(node));
         self.end_incarnation(crash_kind, down_us, survival);
     }
@@ -69,7 +75,7 @@ impl World {
     }
 
     /// Sets the index of the fault that ends when the node next boots, replacing any earlier one.
-    pub fn end_fault_at_boot(&mut self, node: NodeId, fault_index: Option<usize>) {
+    pub(crate) fn end_fault_at_boot(&mut self, node: NodeId, fault_index: Option<usize>) {
         self.nodes[node.index()].fault_ended_by_boot = fault_index;
     }
 
@@ -84,7 +90,7 @@ impl World {
 
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the
     /// description.
-    pub fn describe_step(&mut self, description: &'static str) {
+    pub(crate) fn describe_step(&mut self, description: &'static str) {
         self.tasks.actor = Actor::World(description);
     }
 

@@ -11,7 +11,7 @@ use crate::metrics::{LostAnswer, Metrics};
 use crate::plan::{ClockFault, LinkFault, NodePlan};
 use crate::sorted::SharedSort;
 use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
-use groundhog_engine::store::name::FileName;
+use groundhog_engine::internal::store::name::FileName;
 use std::ops::Range;
 
 /// The metadata of a frame that answers a message, such as its receipt.

@@ -7,7 +7,7 @@ use super::cluster::Cluster;
 use crate::ledger::event::{Event, Observation};
 use crate::metrics::Gauge;
 use crate::units::NodeId;
-use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::internal::host::observe::CommitEvent;
 use std::any::Any;
 
 impl World {
@@ -49,7 +49,7 @@ impl World {
     }
 
     /// Records a protection-specific observation.
-    pub fn record_event(&mut self, event: &dyn Observation) {
+    pub(crate) fn record_event(&mut self, event: &dyn Observation) {
         self.record(&Event::Seen { event });
     }
 

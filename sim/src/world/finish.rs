@@ -9,7 +9,7 @@ use crate::ledger::totals::cryptography_figure;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::sorted::SharedSort;
 use crate::units::NodeId;
-use groundhog_engine::identity::tally::TALLY;
+use groundhog_engine::internal::identity::tally::TALLY;
 
 impl World {
     /// The outcome without what the checks of liveness add. `cut` is why the run ended early, if it did.

@@ -65,7 +65,7 @@ impl World {
     }
 
     /// Makes the peer notice, now or later, that `node` has closed a connection or crashed.
-    pub fn other_end_notices(&mut self, node: NodeId, connection: Connection) {
+    pub(crate) fn other_end_notices(&mut self, node: NodeId, connection: Connection) {
         let (peer, connection) = connection.other_end(node);
         let life = self.nodes[peer.index()].life;
         let closed_at = self.now();
@@ -178,7 +178,7 @@ impl World {
     }
 
     /// Passes a frame from the transport to its receiver, or holds it back while the receiver is stalled.
-    pub fn hand_on(&mut self, frame: Frame, duplicate: bool) {
+    pub(crate) fn hand_on(&mut self, frame: Frame, duplicate: bool) {
         if self.network().is_receiver_stalled(&frame) {
             let Outgoing { from, to, lane, channel, .. } = frame.sent;
             if let Some(causes) = self.causes() {

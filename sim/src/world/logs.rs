@@ -13,7 +13,9 @@ use crate::ledger::names::Names;
 use crate::ledger::narrator::Annotation;
 use crate::ledger::observer::Line;
 use crate::units::{Life, NodeId};
-use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::Encode;
 use std::any::Any;
 use std::{fmt, io};
 use tracing::subscriber::NoSubscriber;
@@ -142,7 +144,7 @@ impl Reported for Log {
     }
 }
 
-impl observe::Event for Log {
+impl groundhog_engine::internal::host::observe::Event for Log {
     fn kind(&self) -> u8 {
         crate::ledger::event::EventKind::Seen as u8
     }

@@ -4,9 +4,9 @@ use super::cluster::Cluster;
 use super::nodes::NodeState;
 use super::pacer::Pacer;
 use super::timeline::Timeline;
-use crate::compat::metrics::MET_TRAFFIC;
 use crate::ledger::causes::Causes;
 use crate::ledger::event::Event;
+use crate::metrics::stored::MET_TRAFFIC;
 use crate::metrics::{
     BusyTimes, CapacityMeter, LossLimit, Measurements, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
 };

@@ -19,7 +19,7 @@
 
 mod access;
 mod causes;
-mod checks;
+pub(crate) mod checks;
 pub mod clock;
 mod cluster;
 pub(crate) mod completions;
@@ -35,7 +35,7 @@ mod links;
 pub(crate) mod logs;
 mod meters;
 pub mod network;
-mod nodes;
+pub(crate) mod nodes;
 pub mod nondeterminism;
 pub(crate) mod options;
 mod pacer;
@@ -62,6 +62,7 @@ pub use driver::{drive, stop_all_nodes};
 pub use links::Direction;
 pub use nodes::handle::Node;
 pub use nodes::machine::Wait;
+#[cfg(test)]
 pub use nodes::processor;
 pub use nodes::{StateProvider, Status};
 pub use shared::Shared;
@@ -125,13 +126,13 @@ pub struct World {
 
 impl World {
     /// Schedules a boot, which has no effect if the node is up at that time.
-    pub fn boot_at(&mut self, at: SimTime, node: NodeId) {
+    pub(crate) fn boot_at(&mut self, at: SimTime, node: NodeId) {
         self.timeline.schedule(at, QueueEntry::Boot(node));
     }
 
     /// Schedules repetition `ordinal` of the action at this index of the plan. Has no effect on steady
     /// traffic, which the world schedules itself.
-    pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
+    pub(crate) fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
         if !self.pacer.controls(index) {
             self.pacer.overdue.schedule(at, index, ordinal, &mut self.timeline);
         }
@@ -153,7 +154,7 @@ impl World {
     /// # Panics
     /// If the state is not a `T`.
     #[inline]
-    pub fn protection_state<T: Any>(&self) -> &T {
+    pub(crate) fn protection_state<T: Any>(&self) -> &T {
         self.protection_state.downcast_ref().expect("a run has one protection")
     }
 
@@ -162,7 +163,7 @@ impl World {
     /// # Panics
     /// If the state is not a `T`.
     #[inline]
-    pub fn protection_state_mut<T: Any>(&mut self) -> &mut T {
+    pub(crate) fn protection_state_mut<T: Any>(&mut self) -> &mut T {
         self.protection_state.downcast_mut().expect("a run has one protection")
     }
 

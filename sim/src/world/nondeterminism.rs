@@ -90,7 +90,7 @@ pub struct InjectedNondeterminism {
 
 impl InjectedNondeterminism {
     /// Prepares the injection. Call this before the run begins, and not on the run's thread.
-    pub fn before_the_run(kind: Nondeterminism) -> Self {
+    pub(crate) fn before_the_run(kind: Nondeterminism) -> Self {
         let map_order =
             if kind == Nondeterminism::MapBefore { new_hash_map_order().into() } else { OnceLock::new() };
         let counter = (kind == Nondeterminism::CounterBefore).then(start_counting);
@@ -123,7 +123,7 @@ impl InjectedNondeterminism {
     }
 
     /// Called by a sending task before it signs. Starts a thread or hangs, if that is the injection.
-    pub async fn before_signing(&self) {
+    pub(crate) async fn before_signing(&self) {
         match self.kind {
             Nondeterminism::ThreadInside if !self.has_started_thread.swap(true, Ordering::Relaxed) => {
                 start_a_thread()

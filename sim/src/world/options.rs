@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// The default limit on task polls in a run, far above what any built-in scenario needs.
-#[doc(hidden)]
 pub const POLL_BUDGET: u64 = 200_000_000;
 
 /// Limits and observers for a run. They do not change its events.

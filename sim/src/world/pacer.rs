@@ -112,7 +112,7 @@ impl Pacer {
                 Some(Box::new(schedule.send_times(plan.seed)))
             };
             let start = SimTime::from_us(action.at_us);
-            let count = action.act.number("count") as u32;
+            let count = action.act.common().count as u32;
             pacer.flows.insert(action_index, Flow { start, end, count, scheduled: 0, send_times });
         }
         pacer

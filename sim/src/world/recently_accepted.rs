@@ -21,7 +21,7 @@ impl<T> Default for RecentlyAccepted<T> {
 impl<T: Clone> RecentlyAccepted<T> {
     /// Keeps packets only for the nodes that the plan crashes.
     pub fn new(plan: &Plan) -> Self {
-        let capacity = plan.crash_model().recent_replays as usize;
+        let capacity = plan.crashes.recent_replays as usize;
         let mut packets = SortedMap::new();
         for fault in &plan.faults {
             if let FaultKind::Crash { node, .. } = fault.kind

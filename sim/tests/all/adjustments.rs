@@ -1,10 +1,10 @@
 //! Tests that every setting is applied as requested, or that the plan records the adjustment.
 
 use crate::own_protection::vpn_scenario;
+use groundhog_sim::internal::world::clock::Clock;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::protections;
-use groundhog_sim::units::SimTime;
-use groundhog_sim::world::clock::{Clock, EPOCH_MS};
+use groundhog_sim::units::{EPOCH_MS, SimTime};
 
 /// What the plan does, without its record of adjustments.
 fn behaviour(plan: &Plan) -> serde_json::Value {

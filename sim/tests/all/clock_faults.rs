@@ -7,7 +7,8 @@ use crate::support::{
     END_US, QUIESCE_US, RecordedRun, assert_faults_ended, change_burst, fault_during, instant_fault,
     one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without,
 };
-use groundhog_sim::plan::{ClockFault, Death, FaultKind, Plan};
+use groundhog_sim::internal::plan::{ClockFault, Death, FaultKind};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, NodeId};
 
 const SENDER: NodeId = NodeId(0);
@@ -182,7 +183,7 @@ fn a_pause_stops_the_monotonic_clock() {
     });
     let stuck = FaultKind::Disk {
         node: RECEIVER,
-        fault: groundhog_sim::plan::DiskFault::Stuck { fails: false },
+        fault: groundhog_sim::internal::plan::DiskFault::Stuck { fails: false },
         operations: Vec::new(),
         skip: 0,
         count: 0,

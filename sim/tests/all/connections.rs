@@ -2,14 +2,17 @@
 
 use crate::support::{fault_during, idle_plan};
 use futures_util::future::BoxFuture;
+use groundhog_sim::internal::plan::{Death, FaultKind, LinkFault, LinkPlan};
+use groundhog_sim::internal::program::{Act, Burst};
+use groundhog_sim::internal::protection::Vocabulary;
+use groundhog_sim::internal::world::network::{Connection, Frame};
+use groundhog_sim::internal::world::{Node, World};
 use groundhog_sim::invariants::InvariantSelection;
-use groundhog_sim::plan::{Action, Death, Entry, FaultKind, LinkFault, LinkPlan, Plan, PlanError};
-use groundhog_sim::program::{Act, Burst, Peer, Program, Work, protected};
-use groundhog_sim::protection::{Protected, Protection, Setup, Vocabulary};
+use groundhog_sim::plan::{Action, Entry, Plan, PlanError};
+use groundhog_sim::program::{Peer, Program, Work, protected};
+use groundhog_sim::protection::{Protected, Protection, Setup};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
-use groundhog_sim::world::network::{Connection, Frame};
-use groundhog_sim::world::{Node, World};
 use std::sync::{Arc, Mutex};
 
 /// A program that accepts every packet.
@@ -202,7 +205,7 @@ fn a_process_crash_is_noticed_promptly_and_a_power_failure_only_after_the_reboot
 
 /// An action in which node 1 sends `count` messages to itself, starting at 0.5 s.
 fn send_to_itself(count: u32) -> Action {
-    let act = Entry::of(&Act::Send(Burst { to: NodeId(1), count, every_us: 1_000, bytes: 100 }));
+    let act = Entry::of(&Act::Send(Burst::new(NodeId(1), count, 1_000, 100)));
     Action { id: ActionId(0), at_us: SEND_US, node: NodeId(1), act }
 }
 

@@ -5,7 +5,9 @@ use crate::support::{
     record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
-use groundhog_sim::plan::{Death, Fault, FaultKind, Phase, Plan, Table, When};
+use groundhog_engine::streams::key::Table;
+use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, When};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
 
 const RECEIVER: NodeId = NodeId(1);
@@ -14,7 +16,7 @@ const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 
 fn receiver_crash(at: When, death: Death) -> Fault {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: DOWN_US, survivors: None };
-    Fault { id: FaultId(0), at, until_us: None, kind }
+    Fault::new(FaultId(0), at, kind, None)
 }
 
 /// Runs `plan` with and without a crash of the receiver. Asserts that it reboots, and loses messages only
@@ -165,8 +167,8 @@ fn a_crash_point_after_quiescence_is_ignored() {
 }
 
 #[test]
-fn a_crash_of_a_node_that_is_down_is_ignored() {
-    let mut plan = one_way_plan();
+fn an_old_plan_ignores_a_crash_of_a_node_that_is_down() {
+    let mut plan = Plan { crashes: CrashModel::oldest(), ..one_way_plan() };
     plan.faults.push(receiver_crash(When::Time { us: 300_000 }, Death::Process));
     plan.faults.push(Fault { id: FaultId(1), ..receiver_crash(When::Time { us: 350_000 }, Death::Power) });
     let recorded = record_passing_run(&plan);

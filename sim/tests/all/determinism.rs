@@ -6,14 +6,14 @@ use crate::support::{
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_difference;
+use groundhog_sim::internal::plan::{ClockFault, Death, DiskFault, Fault, FaultKind, LinkFault, When};
+use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, Replay};
+use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::{Cut, LastPoll, Outcome};
-use groundhog_sim::plan::{
-    Action, ClockFault, Crypto, Death, DiskFault, Fault, FaultKind, LinkFault, Plan, When,
-};
-use groundhog_sim::protections::streams::{Act, FrameName, OwnFault, Replay};
-use groundhog_sim::run::{Nondeterminism, RunOptions, run};
+use groundhog_sim::plan::{Action, Crypto, Plan};
+use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -386,7 +386,7 @@ fn a_plan_with_an_invalid_reference_is_rejected() {
     let stalled = LinkFault::StallChannel { channel: 4 };
     let link =
         FaultKind::Link { from: NodeId(0), to: NodeId(1), number: None, one_way: false, fault: stalled };
-    let phase = groundhog_sim::plan::Phase::Before;
+    let phase = groundhog_sim::internal::plan::Phase::Before;
     let operation_of_node_0 = When::Operation { node: NodeId(0), life: Life(0), operation: 1, phase };
     for (at, kind, expected) in [
         (When::Time { us: 0 }, crash(9), "there is no node 9"),
@@ -394,7 +394,7 @@ fn a_plan_with_an_invalid_reference_is_rejected() {
         (operation_of_node_0, crash(1), "can only crash node 0 itself"),
     ] {
         let mut plan = idle_plan(2);
-        plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind });
+        plan.faults.push(Fault::new(FaultId(0), at, kind, None));
         let error = run(&plan, RunOptions::default()).expect_err("the plan is invalid").to_string();
         assert!(error.contains(expected), "{error}");
     }

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use groundhog_engine::host::Machine;
 use groundhog_engine::host::disk::{
-    DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, FileRequest, OpenOptions,
+    DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, OpenOptions,
 };
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::native::NativeMachine;
+use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
-use groundhog_sim::world::disk::{Disk, DiskConfig};
 use proptest::prelude::*;
 use std::sync::Arc;
 use tempfile::TempDir;
@@ -57,28 +57,28 @@ enum Operation {
     /// A request whose placeholder handle is replaced by that of `file`.
     File {
         file: FileIndex,
-        request: FileRequest,
+        request: DiskRequest,
     },
 }
 
 /// Generates a request of the file API. Its handle is a placeholder, which [`with_handle`] replaces.
-fn file_request() -> impl Strategy<Value = FileRequest> {
+fn file_request() -> impl Strategy<Value = DiskRequest> {
     let file = FileHandle(0);
     let open = (prop::sample::select(&PATHS[..]), any::<[bool; 4]>()).prop_map(
         |(path, [create, new, truncate, dsync])| {
             let options = OpenOptions::new().create(create).create_new(new).truncate(truncate).dsync(dsync);
-            FileRequest::OpenWith { path: DiskPath::new(path), options }
+            DiskRequest::OpenWith { path: DiskPath::new(path), options }
         },
     );
     let length = || prop_oneof![1 => Just(0), 1 => Just(512), 4 => 1_usize..2_000];
     let read_offset = prop_oneof![9 => 0_u64..1_500, 1 => Just(u64::MAX)];
     let read_length = prop_oneof![length(), Just(usize::MAX)];
-    let read = (read_offset, read_length).prop_map(move |(offset, length)| FileRequest::ReadAt {
+    let read = (read_offset, read_length).prop_map(move |(offset, length)| DiskRequest::ReadAt {
         file,
         offset,
         length,
     });
-    let append = (any::<u8>(), length()).prop_map(move |(first_byte, length)| FileRequest::Append {
+    let append = (any::<u8>(), length()).prop_map(move |(first_byte, length)| DiskRequest::Append {
         file,
         bytes: counting_bytes(first_byte, length),
     });
@@ -86,8 +86,8 @@ fn file_request() -> impl Strategy<Value = FileRequest> {
         4 => open,
         3 => append,
         3 => read,
-        2 => length().prop_map(move |length| FileRequest::SetLen { file, length: length as u64 }),
-        1 => Just(FileRequest::FlushData { file }),
+        2 => length().prop_map(move |length| DiskRequest::SetLen { file, length: length as u64 }),
+        1 => Just(DiskRequest::FlushData { file }),
     ]
 }
 
@@ -96,12 +96,12 @@ fn counting_bytes(first_byte: u8, length: usize) -> Bytes {
     (0..length).map(|index| first_byte.wrapping_add(index as u8)).collect()
 }
 
-fn with_handle(request: &FileRequest, handle: FileHandle) -> FileRequest {
+fn with_handle(request: &DiskRequest, handle: FileHandle) -> DiskRequest {
     let mut request = request.clone();
-    if let FileRequest::Append { file, .. }
-    | FileRequest::ReadAt { file, .. }
-    | FileRequest::SetLen { file, .. }
-    | FileRequest::FlushData { file } = &mut request
+    if let DiskRequest::Append { file, .. }
+    | DiskRequest::ReadAt { file, .. }
+    | DiskRequest::SetLen { file, .. }
+    | DiskRequest::FlushData { file } = &mut request
     {
         *file = handle;
     }
@@ -153,16 +153,6 @@ impl Imitation {
         let answer = match self {
             Self::Simulated(disk) => disk.apply(&request, None),
             Self::InMemory(machine) => machine.disk(request).now_or_never().expect("it never waits"),
-        };
-        answer.map_err(|error| error.kind)
-    }
-
-    fn apply_file(&mut self, request: FileRequest) -> Answer {
-        let answer = match self {
-            Self::Simulated(disk) => disk.apply_file(&request, None),
-            Self::InMemory(machine) => {
-                machine.file_operation(request).now_or_never().expect("it never waits")
-            }
         };
         answer.map_err(|error| error.kind)
     }
@@ -276,12 +266,7 @@ impl DiskPair {
             Operation::Flush(file) => self.send(Some(file), |file| DiskRequest::Flush { file }),
             Operation::Read(file) => self.send(Some(file), |file| DiskRequest::Read { file }),
             Operation::Length(file) => self.send(Some(file), |file| DiskRequest::Length { file }),
-            Operation::File { file, ref request } => {
-                let (real, simulated) = self.handles(Some(file));
-                let real = self.runtime.block_on(self.real.file_operation(with_handle(request, real)));
-                let simulated = self.simulated.apply_file(with_handle(request, simulated));
-                (real.map_err(|error| error.kind), simulated)
-            }
+            Operation::File { file, ref request } => self.send(Some(file), |file| with_handle(request, file)),
             Operation::Close(file) => return self.close(self.files.get(file).copied()),
             Operation::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
         };

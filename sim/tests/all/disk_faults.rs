@@ -9,7 +9,10 @@ use crate::support::{
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{Death, DiskFault, DiskOperation as Op, Fault, FaultKind, Plan, When};
+use groundhog_sim::internal::plan::{
+    CrashModel, Death, DiskFault, DiskOperation as Op, Fault, FaultKind, When,
+};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life, NodeId};
 
 const SENDER: NodeId = NodeId(0);
@@ -133,14 +136,13 @@ fn a_disk_fault_can_begin_at_an_operation_a_step_or_a_poll() {
     let node = RECEIVER;
     let life = Life(0);
     let triggers = [
-        When::Operation { node, life, operation: 50, phase: groundhog_sim::plan::Phase::Before },
+        When::Operation { node, life, operation: 50, phase: groundhog_sim::internal::plan::Phase::Before },
         When::Step { node, life, step: Step::Renamed, table: None, count: 5 },
         When::Poll { node, life, poll: 100 },
     ];
     for at in triggers {
         let kind = first_operations(2, &[Op::Create], DiskFault::Error);
-        let (faulted, _) =
-            run_with_and_without(&one_way_plan(), Fault { id: FaultId(0), at, until_us: None, kind });
+        let (faulted, _) = run_with_and_without(&one_way_plan(), Fault::new(FaultId(0), at, kind, None));
         assert_eq!(faulted.faulty_disk_results(), 2, "{at:?}");
         assert!(failed_batches(&faulted) > 0, "{at:?}");
     }
@@ -152,7 +154,7 @@ fn faults_that_wait_for_the_same_step_all_begin() {
     let mut plan = one_way_plan();
     for (id, operation) in [(FaultId(0), Op::Create), (FaultId(1), Op::Write)] {
         let kind = first_operations(1, &[operation], DiskFault::Error);
-        plan.faults.push(Fault { id, at, until_us: None, kind });
+        plan.faults.push(Fault::new(id, at, kind, None));
     }
     assert_eq!(crate::support::record_passing_run(&plan).faulty_disk_results(), 2);
 }
@@ -160,7 +162,7 @@ fn faults_that_wait_for_the_same_step_all_begin() {
 /// Adds a crash of the receiver at 600 ms.
 fn with_crash(mut plan: Plan, death: Death) -> Plan {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: DOWN_US, survivors: None };
-    plan.faults.push(Fault { id: FaultId(9), at: When::Time { us: CRASH_US }, until_us: None, kind });
+    plan.faults.push(Fault::new(FaultId(9), When::Time { us: CRASH_US }, kind, None));
     plan
 }
 
@@ -186,7 +188,7 @@ fn changes_lost(recorded: &RecordedRun) -> u64 {
 
 #[test]
 fn a_power_failure_loses_data_after_a_lying_flush() {
-    let mut plan = with_crash(one_way_plan(), Death::Power);
+    let mut plan = with_crash(Plan { crashes: CrashModel::oldest(), ..one_way_plan() }, Death::Power);
     // Send each message three times, so that some copies arrive after the power failure.
     for action in &mut plan.actions {
         change_burst(action, |burst| {
@@ -248,7 +250,7 @@ fn write_back_changes_what_survives_a_power_failure() {
     let at =
         When::Step { node: RECEIVER, life: Life(0), step: Step::TemporaryFlushed, table: None, count: 20 };
     let kind = FaultKind::Crash { node: RECEIVER, death: Death::Power, down_us: DOWN_US, survivors: None };
-    plan.faults.push(Fault { id: FaultId(9), at, until_us: None, kind });
+    plan.faults.push(Fault::new(FaultId(9), at, kind, None));
     // The timeline's line for the power failure, which counts the changes that were lost.
     let power_failure_line = |plan: &Plan| {
         let recorded = record_passing_run(plan);
@@ -351,11 +353,11 @@ fn an_operation_in_flight_at_quiescence_is_not_affected() {
 fn run_fault_during_reopen(kind: DiskFault, operation: Op, crash_at: When) -> RecordedRun {
     let mut plan = one_way_plan();
     let crash = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us: DOWN_US, survivors: None };
-    plan.faults.push(Fault { id: FaultId(9), at: crash_at, until_us: None, kind: crash });
-    let phase = groundhog_sim::plan::Phase::Before;
+    plan.faults.push(Fault::new(FaultId(9), crash_at, crash, None));
+    let phase = groundhog_sim::internal::plan::Phase::Before;
     let at = When::Operation { node: RECEIVER, life: Life(1), operation: 0, phase };
     let disk_fault = first_operations(1, &[operation], kind);
-    plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind: disk_fault });
+    plan.faults.push(Fault::new(FaultId(0), at, disk_fault, None));
     plan.actions.push(
         burst(20, Class::Control).from(SENDER).to(RECEIVER).at_us(plan.quiesce_us + 200_000).with_id(7),
     );

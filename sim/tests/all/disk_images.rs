@@ -3,8 +3,8 @@
 //! This is an integration test because it needs the optimised library.
 
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
+use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
-use groundhog_sim::world::disk::{Disk, DiskConfig};
 
 const MAX_IMAGES: usize = 65_536;
 

@@ -6,14 +6,13 @@
 use crate::support::{fault_during, open_ended_fault};
 use futures_util::future::join_all;
 use groundhog_engine::host::disk::{DiskPath, OpenOptions};
-use groundhog_sim::plan::{
-    Crypto, Death, DiskFault, DiskOperation, DiskProfile, Draw, FaultKind, Scenario, generate,
-};
+use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, FaultKind};
+use groundhog_sim::internal::world::DATA_DIRECTORY;
+use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::FaultId;
-use groundhog_sim::world::DATA_DIRECTORY;
 use serde_json::{Value, json};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
@@ -67,6 +66,8 @@ fn plan_for(program: impl Program, settings: Settings<'_>) -> Plan {
         disk: vec![(DiskProfile::Strict, 1)],
         draws: defaults.iter().chain(settings).map(|(key, value)| (*key, Draw::Fixed(*value))).collect(),
         seeds_per_thousand: 1_000,
+        script: Default::default(),
+        log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };
@@ -157,25 +158,6 @@ fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
     let misspelled = original.to_json().replace("flush_depth", "flush_dept");
     let error = Plan::from_json_of(&misspelled, &[original.protection]).unwrap_err();
     assert!(error.to_string().contains("unknown field `flush_dept`"), "{error}");
-}
-
-#[test]
-fn assigning_own_or_config_keeps_the_disk_and_crash_models() {
-    let (generated, receiver) = flusher_plan(2, SERIAL);
-    let json = generated.to_json();
-    assert!(json.contains("groundhog_disk_model") && json.contains("groundhog_crashes"));
-    let parsed = Plan::from_json_of(&json, &[generated.protection]).unwrap();
-    for original in [&generated, &parsed] {
-        let with_new_own = Plan { own: Entry::of(&original.own), ..original.clone() };
-        let with_new_config = Plan { config: Entry::of(&original.config), ..original.clone() };
-        for plan in [with_new_own, with_new_config] {
-            assert_eq!(plan.to_json(), json);
-            assert_eq!(plan, generated);
-        }
-    }
-    let plan = Plan { own: Entry::default(), ..generated };
-    assert_ne!(plan, Plan { own: Entry::default(), ..flusher_plan(2, &[]).0 });
-    assert_eq!(reported_times_us((plan, receiver)), [1_001, 2_001]);
 }
 
 #[test]

@@ -5,12 +5,12 @@
 
 use crate::support::{assert_faults_ended, idle_plan, record_run};
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{
-    Action, ClockFault, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, LinkFault, LinkPlan,
-    Phase, Plan, Table, When,
+use groundhog_engine::streams::key::{Class, Table};
+use groundhog_sim::internal::plan::{
+    ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, LinkPlan, Phase, When,
 };
-use groundhog_sim::protections::streams::{Act, Burst, FrameName, OwnFault, Replay};
+use groundhog_sim::internal::protections::streams::{Act, Burst, FrameName, OwnFault, Replay};
+use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -119,7 +119,7 @@ fn random_fault(rng: &mut ChaCha8Rng, id: u32) -> Fault {
     };
     let from_us = if let When::Time { us } = at { us } else { 0 };
     let until_us = rng.random::<bool>().then(|| rng.random_range(from_us..=QUIESCE_US));
-    Fault { id: FaultId(id), at, until_us, kind }
+    Fault::new(FaultId(id), at, kind, until_us)
 }
 
 /// A change of signing key, a replay, or most often a burst to a neighbour or through it to the node beyond.

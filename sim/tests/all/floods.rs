@@ -5,8 +5,8 @@
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
+use groundhog_sim::internal::protections::streams::{Act, Config, Flood, Forgery};
 use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::protections::streams::{Act, Config, Flood, Forgery};
 use groundhog_sim::units::{ActionId, NodeId};
 
 const VICTIM: NodeId = NodeId(0);

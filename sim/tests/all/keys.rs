@@ -1,7 +1,7 @@
 //! Tests how a third party's keys and sections relate to the simulator's.
 
-use groundhog_sim::plan::Notation;
-use groundhog_sim::plan::keys::MACHINES;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::plan::keys::MACHINES;
 
 groundhog_sim::section! {
     /// A third party's section with one of the simulator's paths.
@@ -14,5 +14,5 @@ groundhog_sim::section! {
 #[test]
 fn a_third_party_key_does_not_inherit_a_notation_by_its_path() {
     assert_eq!(MACHINES.evict_failed_pages.format(1), "at-restart");
-    assert_eq!(OWN.evict_failed_pages.notation(), Notation::Integer);
+    assert_eq!(OWN.evict_failed_pages.notation, Notation::Integer);
 }

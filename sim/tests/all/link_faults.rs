@@ -8,7 +8,8 @@ use crate::support::{
     record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{FaultKind, LinkFault, Plan};
+use groundhog_sim::internal::plan::{FaultKind, LinkFault};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, NodeId};
 
 const SENDER: NodeId = NodeId(0);

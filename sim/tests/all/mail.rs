@@ -2,9 +2,10 @@
 
 use crate::support::{burst, idle_plan, metric_counts, open_ended_fault};
 use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::plan::{Death, Fault, FaultKind};
+use groundhog_sim::internal::protections::streams::{Act, Config, MailAct, MailPlan};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Action, Death, Fault, FaultKind, Plan};
-use groundhog_sim::protections::streams::{Act, Config, MailAct, MailPlan};
+use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 

@@ -9,12 +9,12 @@ mod vpn;
 mod window;
 
 use groundhog_engine::bugs::Bugs;
-use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
+use groundhog_sim::internal::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
+use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Draw, Entry, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
+use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate};
 use groundhog_sim::program::protected;
-use groundhog_sim::protections;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use vpn::Vpn;
 
@@ -115,7 +115,9 @@ fn a_message_due_before_its_sender_is_ready_is_lost_as_not_ready() {
 #[test]
 fn a_third_party_bug_is_detected_and_distinct_from_the_built_in_ones() {
     let bug = protected(Vpn).vocabulary().bugs[0];
-    assert!(protections::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug)));
+    assert!(
+        groundhog_sim::internal::protections::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug))
+    );
     let seed_detects_bug = |seed| {
         let mut plan = generate(&vpn_scenario(&[("crashes.at_time", 20)]), seed);
         plan.bugs.push(bug.id().to_owned());
@@ -141,7 +143,7 @@ fn a_periodically_saved_window_acts_twice_after_a_crash_and_shrinks_to_three_ste
     let plan = failing_plan.expect("one of a hundred seeds shows it");
     let minimal = shrink(&plan, ACTED_ONCE, &mut SequentialRunner, None).expect("it shrinks").plan;
     assert!(minimal.actions.len() + minimal.faults.len() <= 3, "{}", minimal.to_json());
-    assert_eq!(minimal.config.number("save_every"), 64, "shrinking keeps the configuration");
+    assert_eq!(minimal.config.fields()["save_every"], 64, "shrinking keeps the configuration");
     // The plan's JSON reproduces the run.
     let read_back = Plan::from_json_of(&minimal.to_json(), &[protected(Vpn)]).expect("it is a plan");
     assert_eq!(outcome_of(&read_back).fingerprint, outcome_of(&minimal).fingerprint);

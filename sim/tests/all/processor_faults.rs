@@ -5,8 +5,9 @@ use crate::support::{
     open_ended_fault, record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{FaultKind, Plan};
-use groundhog_sim::protections::streams::OwnFault;
+use groundhog_sim::internal::plan::FaultKind;
+use groundhog_sim::internal::protections::streams::OwnFault;
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, NodeId};
 
 const SENDER: NodeId = NodeId(0);

@@ -2,8 +2,9 @@
 
 use crate::support::{RecordedRun, burst, fault_during, idle_plan, metric_counts, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{Action, Death, DiskFault, Fault, FaultKind, Plan, When};
-use groundhog_sim::protections::streams::{Config, Quota};
+use groundhog_sim::internal::plan::{Death, DiskFault, Fault, FaultKind, When};
+use groundhog_sim::internal::protections::streams::{Config, Quota};
+use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{FaultId, NodeId};
 
 const SENDER: NodeId = NodeId(0);
@@ -111,7 +112,7 @@ fn a_restart_forgets_what_an_origin_has_used() {
         vec![long_burst().at_us(100_000).with_id(0), long_burst().at_us(500_000).with_id(1)],
     );
     let kind = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us: 20_000, survivors: None };
-    plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: 300_000 }, until_us: None, kind });
+    plan.faults.push(Fault::new(FaultId(0), When::Time { us: 300_000 }, kind, None));
     // With a crash between the bursts, each finds a full bucket of 32.
     assert_eq!(record_passing_run(&plan).outcome.dispatched, 64);
     plan.faults.clear();

@@ -4,10 +4,9 @@
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{
-    Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, Phase, Plan, When,
-};
-use groundhog_sim::protections::streams::Config;
+use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
+use groundhog_sim::internal::protections::streams::Config;
+use groundhog_sim::plan::{DiskProfile, Plan};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
 
@@ -58,7 +57,7 @@ fn retirement_plan(disk: DiskProfile) -> Plan {
 
 fn receiver_crash(id: FaultId, at: When, death: Death) -> Fault {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: 20_000, survivors: None };
-    Fault { id, at, until_us: None, kind }
+    Fault::new(id, at, kind, None)
 }
 
 /// Reads N from a timeline line that contains `op N`.
@@ -194,7 +193,7 @@ fn a_failure_at_any_operation_undoes_a_retirement_safely() {
         for skip in 0..4 {
             let kind = FaultKind::Disk { node: RECEIVER, fault, operations: vec![operation], skip, count: 1 };
             let at = When::Time { us: SPENT_US };
-            let failing = Fault { id: FaultId(0), at, until_us: Some(3_500_000), kind };
+            let failing = Fault::new(FaultId(0), at, kind, Some(3_500_000));
             assert_invariants_hold(&plan, vec![failing.clone()]);
             let recorded = record_run(&Plan { faults: vec![failing], ..plan.clone() });
             // A retirement that was undone is repeated later, so more than the usual three are reported.

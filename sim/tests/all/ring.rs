@@ -6,9 +6,11 @@
 use crate::support::ring::{SECOND_US, action_at, ring_plan};
 use crate::support::{burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault, When};
+use groundhog_sim::internal::protections::streams::{Act, RingPlan, Route};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Fault, FaultKind, LinkFault, Plan, When};
-use groundhog_sim::protections::streams::{Act, Own, RingPlan, Route};
+use groundhog_sim::plan::Plan;
+use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use std::collections::BTreeMap;
 
@@ -129,12 +131,12 @@ fn a_partition_splits_the_ring_until_it_heals() {
             one_way: false,
             fault: LinkFault::Partition,
         };
-        plan.faults.push(Fault {
-            id: FaultId(id),
-            at: When::Time { us: 2 * SECOND_US },
-            until_us: Some(10 * SECOND_US),
+        plan.faults.push(Fault::new(
+            FaultId(id),
+            When::Time { us: 2 * SECOND_US },
             kind,
-        });
+            Some(10 * SECOND_US),
+        ));
     }
     send_all_to_all(&mut plan, 5 * SECOND_US);
     let Outcome { dispatched, losses, .. } = passing_outcome(&plan);

@@ -6,10 +6,10 @@ use crate::support::ring::{SECOND_US, action_at, ring_plan};
 use crate::support::{RecordedRun, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
-use groundhog_sim::accounts::account;
+use groundhog_sim::internal::accounts::account;
+use groundhog_sim::internal::protections::streams::ring::{Order, View};
+use groundhog_sim::internal::protections::streams::{Act, Config, Flood, Forgery, FrameName, Replay, Route};
 use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::protections::streams::ring::{Order, View};
-use groundhog_sim::protections::streams::{Act, Config, Flood, Forgery, FrameName, Replay, Route};
 use groundhog_sim::units::{ActionId, NodeId};
 
 const NODES: u16 = 24;

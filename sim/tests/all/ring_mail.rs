@@ -4,10 +4,11 @@
 use crate::support::ring::{SECOND_US, action_at, ring_plan};
 use crate::support::{RecordedRun, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::accounts::account;
+use groundhog_sim::internal::accounts::account;
+use groundhog_sim::internal::protections::streams::ring::Order;
+use groundhog_sim::internal::protections::streams::{Act, Config, MailPlan, Route};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::protections::streams::ring::Order;
-use groundhog_sim::protections::streams::{Act, Config, MailPlan, Own, Route};
+use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, NodeId};
 
 /// The member that is away while mail is sent to it.

@@ -4,8 +4,8 @@
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::protections::streams::Act;
 use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::protections::streams::Act;
 use groundhog_sim::units::{ActionId, NodeId};
 use std::collections::BTreeSet;
 

@@ -4,11 +4,16 @@
 //! shrinker reduces [`large_plan`] to. No simulation runs. A result is *one-minimal* if removing any single
 //! action or fault loses the violation.
 
-use groundhog_sim::explore::shrink::*;
+use groundhog_sim::internal::explore::SCHEDULE_SEEDS;
+use groundhog_sim::internal::explore::shrink::{
+    CandidateResult, Flaky, Hints, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, Stage, shrink,
+    shrink_with_hints,
+};
+use groundhog_sim::internal::plan::{Death, Fault, FaultKind, When};
+use groundhog_sim::internal::protections::streams::Act;
+use groundhog_sim::internal::protections::streams::workload::benchmark_plans;
 use groundhog_sim::outcome::Violation;
-use groundhog_sim::plan::{Action, Crypto, Death, Fault, FaultKind, Plan, When};
-use groundhog_sim::protections::streams::Act;
-use groundhog_sim::protections::streams::workload::benchmark_plans;
+use groundhog_sim::plan::{Action, Crypto, Plan};
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use proptest::prelude::*;
@@ -84,7 +89,7 @@ fn large_plan() -> Plan {
         let node = NodeId(id % nodes);
         let at = When::Time { us: 1_000 * u64::from(id) };
         let kind = FaultKind::Crash { node, death: Death::Power, down_us: 4_321, survivors: None };
-        plan.faults.push(Fault { id: FaultId(id.into()), at, until_us: None, kind });
+        plan.faults.push(Fault::new(FaultId(id.into()), at, kind, None));
     }
     plan
 }
@@ -303,7 +308,7 @@ fn a_violation_at_the_end_of_the_run_keeps_the_time_after_quiescence() {
 #[test]
 fn bursts_of_one_pair_are_merged_if_the_violation_remains() {
     let messages = |plan: &Plan| {
-        let sent = plan.actions.iter().map(|action| action.act.number("count"));
+        let sent = plan.actions.iter().map(|action| action.act.common().count);
         sent.sum::<u64>()
     };
     let shrunk = shrink_large_plan(&|plan| (messages(plan) >= 5).then_some(INVARIANT));
@@ -375,8 +380,8 @@ fn a_burst_loses_the_messages_that_came_too_early() {
     let ready_us = late.actions[0].at_us + 700;
     let violates = |plan: &Plan| {
         let is_late = |action: &Action| {
-            let count = action.act.number("count");
-            let every_us = action.act.number("every_us");
+            let count = action.act.common().count;
+            let every_us = action.act.common().every_us;
             action.id.0 == 0 && action.at_us + (count - 1) * every_us >= ready_us
         };
         plan.actions.iter().any(is_late).then_some(INVARIANT)
@@ -388,18 +393,23 @@ fn a_burst_loses_the_messages_that_came_too_early() {
 #[test]
 fn shrinking_keeps_clock_errors_within_the_tolerance() {
     let mut skewed = large_plan();
-    let step = |id, by_ms| Fault {
-        id: FaultId(id),
-        at: When::Time { us: u64::from(id) },
-        until_us: None,
-        kind: FaultKind::Clock { node: NodeId(1), fault: groundhog_sim::plan::ClockFault::Step { by_ms } },
+    let step = |id, by_ms| {
+        Fault::new(
+            FaultId(id),
+            When::Time { us: u64::from(id) },
+            FaultKind::Clock {
+                node: NodeId(1),
+                fault: groundhog_sim::internal::plan::ClockFault::Step { by_ms },
+            },
+            None,
+        )
     };
     skewed.faults = vec![step(1, 2_000), step(2, -2_000), step(3, 2_000)];
     // Without the second step the clock is wrong by four seconds, beyond the tolerance of three.
     let violates = |plan: &Plan| has_faults(plan, &[1, 3]).then_some(INVARIANT);
     let shrunk = shrink(&skewed, INVARIANT, &mut FakeRunner::new(&violates), None).expect("it shrinks");
     let by_ms = |fault: &Fault| match fault.kind {
-        FaultKind::Clock { fault: groundhog_sim::plan::ClockFault::Step { by_ms }, .. } => by_ms,
+        FaultKind::Clock { fault: groundhog_sim::internal::plan::ClockFault::Step { by_ms }, .. } => by_ms,
         _ => 0,
     };
     let total_error_ms: i64 = shrunk.plan.faults.iter().map(by_ms).sum::<i64>().abs();

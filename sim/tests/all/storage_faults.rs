@@ -5,10 +5,9 @@
 
 use crate::support::{burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::plan::{
-    Action, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, Plan, When,
-};
-use groundhog_sim::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use groundhog_sim::internal::plan::{CrashModel, Death, DiskFault, DiskOperation, Fault, FaultKind, When};
+use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::run::{RunOptions, run, run_explained};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use rand::seq::IndexedRandom;
@@ -32,7 +31,7 @@ fn add_action(plan: &mut Plan, at_us: u64, node: NodeId, act: Act) {
 
 fn add_fault(plan: &mut Plan, from_us: u64, until_us: Option<u64>, kind: FaultKind) {
     let id = FaultId(plan.faults.len() as u32);
-    plan.faults.push(Fault { id, at: When::Time { us: from_us }, until_us, kind });
+    plan.faults.push(Fault::new(id, When::Time { us: from_us }, kind, until_us));
 }
 
 fn add_crash(plan: &mut Plan, at_us: u64, node: NodeId, death: Death) {
@@ -130,9 +129,10 @@ fn random_storage_faults_lead_only_to_named_deviations() {
     let seeds = std::env::var("GROUNDHOG_STORAGE_SEEDS").map_or(300, |seeds| seeds.parse().unwrap());
     let mut deviations = BTreeSet::new();
     let mut failures = Vec::new();
-    for seed in (0..seeds).chain(REGRESSION_SEEDS) {
+    let with_each_model = |seed| [(seed, CrashModel::default()), (seed, CrashModel::oldest())];
+    for (seed, crashes) in (0..seeds).chain(REGRESSION_SEEDS).flat_map(with_each_model) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let mut plan = traffic_plan();
+        let mut plan = Plan { crashes, ..traffic_plan() };
         plan.seed = seed;
         plan.profile.disk = *[DiskProfile::Strict, DiskProfile::Ordered].choose(&mut rng).unwrap();
         for _ in 0..rng.random_range(1..6) {
@@ -163,7 +163,7 @@ fn random_storage_faults_lead_only_to_named_deviations() {
 
 #[test]
 fn an_invalid_value_stays_damage_after_an_open_has_rewritten_its_file() {
-    let mut plan = traffic_plan();
+    let mut plan = Plan { crashes: CrashModel::oldest(), ..traffic_plan() };
     // Keep the first burst, which creates the record, and everything after the crash below.
     plan.actions.retain(|action| action.at_us >= 35_000 || action.id == ActionId(0));
     // This leaves a record with a valid checksum and an invalid value. The node opens its store twice
@@ -177,7 +177,7 @@ fn an_invalid_value_stays_damage_after_an_open_has_rewritten_its_file() {
 
 #[test]
 fn an_explanation_names_the_lost_change_of_its_own_record_only() {
-    let mut plan = traffic_plan();
+    let mut plan = Plan { crashes: CrashModel::oldest(), ..traffic_plan() };
     plan.bugs = vec!["no-directory-flush".into()];
     let mut explained = 0;
     add_crash(&mut plan, 10_000, RECEIVER, Death::Power);

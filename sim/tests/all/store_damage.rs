@@ -5,8 +5,9 @@
 
 use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::plan::{Action, Death, Fault, FaultKind, Phase, Plan, Survivors, When};
-use groundhog_sim::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use groundhog_sim::internal::plan::{Death, Fault, FaultKind, Phase, Survivors, When};
+use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
+use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 
 const SENDER: NodeId = NodeId(0);
@@ -31,7 +32,7 @@ fn plan_with_act(act: StoreAct, stopped_us: u64) -> Plan {
     plan.actions.push(Action { id: ActionId(4), at_us: 450_000, node: SENDER, act: replay.into() });
     let node = act.records().first().map_or(RECEIVER, RecordOf::holder);
     let kind = OwnFault::Store { node, act, stopped_us }.into();
-    plan.faults.push(Fault { id: FaultId(0), at: When::Time { us: ACT_US }, until_us: None, kind });
+    plan.faults.push(Fault::new(FaultId(0), When::Time { us: ACT_US }, kind, None));
     plan.quiesce_us = 600_000;
     plan.end_us = 900_000;
     plan
@@ -169,7 +170,7 @@ fn a_record_without_a_marker_is_not_removed() {
             down_us: 50_000,
             survivors: Some(Survivors { of: 0, kept: Vec::new() }),
         };
-        plan.faults.push(Fault { id: FaultId(1), at: When::Time { us: 100_000 }, until_us: None, kind });
+        plan.faults.push(Fault::new(FaultId(1), When::Time { us: 100_000 }, kind, None));
         // The node marks its records only if it reopens between the crash and the act.
         for (down_us, bad_record_count) in [(50_000, 1), (150_000, 0)] {
             let FaultKind::Crash { down_us: planned_down_us, .. } = &mut plan.faults[1].kind else {

@@ -8,16 +8,20 @@
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, pending, ready};
+use groundhog_engine::StoreOpenError;
 use groundhog_engine::bugs::{Bug, Bugs};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath, DiskRequest, FileHandle};
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Reported};
+use groundhog_engine::host::observe::{BatchNumber, Reported};
 use groundhog_engine::host::{Host, Machine, Unscheduled, Work};
-use groundhog_engine::store::name::{record_name, record_path};
-use groundhog_engine::store::{FileStore, OpenError, Put, Record, StoreConfig, frame};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::{record_name, record_path};
+use groundhog_engine::store::{FileStore, Put, Record, StoreConfig};
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::units::{MonotonicNs, WallMs};
-use groundhog_sim::plan::{DiskFault, DiskProfile};
-use groundhog_sim::world::disk::{Disk, DiskConfig, RecordContent};
+use groundhog_sim::internal::plan::DiskFault;
+use groundhog_sim::internal::world::disk::{Disk, DiskConfig, RecordContent};
+use groundhog_sim::plan::DiskProfile;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -182,7 +186,7 @@ fn store_root() -> DiskPath {
 }
 
 /// Opens the store. Returns `None` if the node crashed meanwhile, because its disk then never answers.
-fn open_store(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, OpenError>> {
+fn open_store(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, StoreOpenError>> {
     let host = Host::new(Arc::clone(machine) as Arc<dyn Machine>);
     let config = StoreConfig { bugs, ..StoreConfig::default() };
     FileStore::open(&host, store_root(), config).now_or_never().map(|opened| opened.map(|(store, _)| store))

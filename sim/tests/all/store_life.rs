@@ -4,7 +4,8 @@ use crate::support::{
     QUIESCE_US, RecordedRun, assert_faults_ended, fault_during, one_way_plan, open_ended_fault,
     record_passing_run,
 };
-use groundhog_sim::plan::{DiskFault, DiskOperation, FaultKind, Plan};
+use groundhog_sim::internal::plan::{DiskFault, DiskOperation, FaultKind};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use serde_json::{Value, json};

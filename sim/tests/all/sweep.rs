@@ -4,15 +4,16 @@
 use crate::support::{burst, idle_plan};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::explore::sweep::{
+use groundhog_sim::internal::explore::sweep::{
     Job, JobResult, Level, Probe, ProbedIncarnation, Runner, Settings, Survey, SweepError, Tally, explore,
     struck,
 };
+use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, Survivors, When};
+use groundhog_sim::internal::world::probe::Point;
 use groundhog_sim::invariants::InvariantSelection;
-use groundhog_sim::plan::{Action, Death, DiskProfile, Fault, FaultKind, Phase, Plan, Survivors, When};
+use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::run::{RunError, RunOptions, run, run_probed};
 use groundhog_sim::units::{FaultId, Life, NodeId};
-use groundhog_sim::world::probe::Point;
 use std::ops::Range;
 
 const SENDER: NodeId = NodeId(0);
@@ -173,7 +174,7 @@ fn is_at_step(point: &Point, wanted: Step, wanted_count: u32) -> bool {
 fn nested_crashes_during_recovery_pass_and_keep_their_coverage() {
     let mut total = Tally::default();
     for (disk, step) in [(DiskProfile::Strict, Step::Renamed), (DiskProfile::Ordered, Step::Marked)] {
-        let plan = group_commit_plan(disk);
+        let plan = Plan { crashes: CrashModel::oldest(), ..group_commit_plan(disk) };
         let points = crash_points(&plan, RECEIVER);
         let index =
             points.iter().position(|point| is_at_step(point, step, 2)).expect("the step is reached twice")
@@ -240,7 +241,7 @@ fn crash_points_record_output_only_after_the_store_has_opened() {
 
 fn receiver_crash(id: FaultId, at: When, death: Death, survivors: Option<Survivors>) -> Fault {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: 20_000, survivors };
-    Fault { id, at, until_us: None, kind }
+    Fault::new(id, at, kind, None)
 }
 
 #[test]

@@ -2,9 +2,10 @@
 
 use crate::own_protection::{outcome_of, vpn_scenario};
 use groundhog_sim::figures::Shape;
-use groundhog_sim::latency::LADDER;
+use groundhog_sim::internal::latency::LADDER;
+use groundhog_sim::internal::plan::Notation;
 use groundhog_sim::metrics::{LATENCY_OVER_TIME, THROUGHPUT, THROUGHPUT_OVER_TIME};
-use groundhog_sim::plan::{Notation, generate};
+use groundhog_sim::plan::generate;
 
 #[test]
 fn a_third_party_program_gets_traffic_and_throughput() {

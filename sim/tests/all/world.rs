@@ -2,8 +2,9 @@
 
 use crate::support::{burst, idle_plan, instant_fault, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{Action, Death, FaultKind};
-use groundhog_sim::protections::streams::{Act, FrameName, Replay};
+use groundhog_sim::internal::plan::{Death, FaultKind};
+use groundhog_sim::internal::protections::streams::{Act, FrameName, Replay};
+use groundhog_sim::plan::Action;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 

@@ -33,9 +33,6 @@ const HANDLER_TIME: Duration = Duration::from_mins(10);
 /// retry.
 const RECEIPT_WAIT_MS: u64 = 60_000;
 
-/// The maximum number of received messages that wait for their receipt or handler.
-const MAX_BACKLOG: usize = 1_024;
-
 /// The maximum number of openings or replies that wait to be processed.
 const MAX_QUEUED_INTRODUCTIONS: usize = 8;
 
@@ -122,7 +119,7 @@ impl Node {
     async fn listen(&self, mut reader: FrameReader) -> Result<()> {
         while let Some(frame) = reader.next().await? {
             // A real transport passes `Bound` only after its handshake has proved the peer's identity.
-            let verdict = match self.receipts.receive_within(MAX_BACKLOG, Sender::Bound(self.peer), &frame) {
+            let verdict = match self.receipts.receive(Sender::Bound(self.peer), &frame) {
                 Ok(Received::Recorded) => "recorded",
                 Ok(Received::Duplicate) => "duplicate",
                 // These confirm this node's own sends, so there is no verdict to log.

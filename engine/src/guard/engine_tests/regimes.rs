@@ -203,9 +203,9 @@ async fn start_with_small_table() -> Node {
 async fn reopen_with_small_table(node: &mut Node) {
     run_until_idle().await;
     node.machine.crash();
-    let max_dormant = 1;
+    node.config.max_dormant_peers = 1;
     let host = node.machine.host();
-    node.guard = Guard::open_with_dormant_limit(&host, store_root(), node.config, max_dormant).await.unwrap();
+    node.guard = Guard::open(&host, store_root(), node.config).await.unwrap();
 }
 
 /// Makes all peers idle, even quarantined ones. The cleanup keeps those that declared a durable counter as dormant peers.

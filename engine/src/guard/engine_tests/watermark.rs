@@ -1,7 +1,7 @@
 //! Tests that no wall clock makes a guard accept a forgotten message again, and of what that costs.
 
 use super::*;
-use crate::store::WATERMARK_PREFIX;
+use crate::store::watermark::WATERMARK_PREFIX;
 
 impl Node {
     /// Sets only the wall clock to the message's timestamp, and judges the message.

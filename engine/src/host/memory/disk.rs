@@ -7,7 +7,7 @@
 use super::content::Content;
 use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
-    FileRequest, OpenOptions,
+    OpenOptions,
 };
 use crate::locked;
 use bytes::Bytes;
@@ -78,37 +78,21 @@ impl Disk {
     /// Performs an operation, unless an injected failure matches it.
     pub fn perform(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let (operation, path) = self.describe(&request);
-        self.apply_unless_failing(operation, path, |disk| disk.execute(request))
-    }
-
-    /// Like [`Self::perform`], for a [`FileRequest`].
-    pub fn perform_file(&mut self, request: FileRequest) -> Result<DiskAnswer, DiskError> {
-        let path = request.path(|file| self.path_of(file));
-        self.apply_unless_failing(request.id(), path, |disk| disk.execute_file_request(request))
-    }
-
-    fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
-        self.handles.get(&file.0).map(|handle| handle.path.clone())
-    }
-
-    /// Applies `effect` unless an injected failure prevents it.
-    fn apply_unless_failing(
-        &mut self,
-        operation: &'static str,
-        path: DiskPath,
-        effect: impl FnOnce(&mut Self) -> OperationResult,
-    ) -> Result<DiskAnswer, DiskError> {
         let applies = |failure: &Failure| failure.operation == operation && (failure.matches_path)(&path);
         let failure_index = self.failures.iter().position(applies);
         let error = |kind| Err(DiskError { kind, operation, path: path.clone() });
         if let Some(index) = failure_index {
             let Failure { kind, after_effect, .. } = self.failures.remove(index);
             if after_effect {
-                effect(self).expect("the effect itself succeeds");
+                self.execute(request).expect("the effect itself succeeds");
             }
             return error(kind);
         }
-        effect(self).or_else(error)
+        self.execute(request).or_else(error)
+    }
+
+    fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
+        self.handles.get(&file.0).map(|handle| handle.path.clone())
     }
 
     /// The name and path by which an operation is matched against injected failures and named in errors. For
@@ -287,28 +271,6 @@ impl Disk {
         self.with_content(file, |content| content.write(offset, bytes, dsync))?
     }
 
-    /// Executes a [`FileRequest`], ignoring injected failures.
-    fn execute_file_request(&mut self, request: FileRequest) -> OperationResult {
-        match request {
-            FileRequest::OpenWith { path, options } => self.open_with(path, options, Access::ReadAndWrite),
-            FileRequest::Append { file, bytes } => {
-                let end = self.with_content(file, |content| content.len())?;
-                self.write(file, end, bytes)?;
-                // The answer to an append is the file's new length.
-                self.execute(DiskRequest::Length { file })
-            }
-            FileRequest::ReadAt { file, offset, length } => {
-                self.require_access(file, Access::Read)?;
-                self.with_content(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
-            }
-            FileRequest::SetLen { file, length } => {
-                self.require_access(file, Access::Write)?;
-                self.with_content(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
-            }
-            FileRequest::FlushData { file } => self.execute(DiskRequest::Flush { file }),
-        }
-    }
-
     /// Executes a [`DiskRequest`], ignoring injected failures.
     fn execute(&mut self, request: DiskRequest) -> OperationResult {
         match request {
@@ -334,6 +296,22 @@ impl Disk {
             DiskRequest::FlushDirectory { path } => self.flush_directory(&path),
             DiskRequest::LockDirectory { path } => self.lock_directory(path),
             DiskRequest::RemoveDirectory { path } => self.remove_directory(path),
+            DiskRequest::OpenWith { path, options } => self.open_with(path, options, Access::ReadAndWrite),
+            DiskRequest::Append { file, bytes } => {
+                let end = self.with_content(file, |content| content.len())?;
+                self.write(file, end, bytes)?;
+                // The answer to an append is the file's new length.
+                self.execute(DiskRequest::Length { file })
+            }
+            DiskRequest::ReadAt { file, offset, length } => {
+                self.require_access(file, Access::Read)?;
+                self.with_content(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
+            }
+            DiskRequest::SetLen { file, length } => {
+                self.require_access(file, Access::Write)?;
+                self.with_content(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
+            }
+            DiskRequest::FlushData { file } => self.execute(DiskRequest::Flush { file }),
         }
     }
 

@@ -8,7 +8,7 @@ pub(super) mod disk;
 #[cfg(test)]
 mod tests;
 
-use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest};
+use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::{Host, Machine, Unscheduled};
 use crate::locked;
 use crate::units::{MonotonicNs, WallMs};
@@ -216,10 +216,6 @@ impl Machine for MemoryMachine {
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         Box::pin(std::future::ready(locked(&self.state).disk.perform(request)))
-    }
-
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        Box::pin(std::future::ready(locked(&self.state).disk.perform_file(request)))
     }
 
     fn close(&self, file: FileHandle) {

@@ -9,7 +9,7 @@
 use super::lock::{self, DirectoryLock, LOCK_FILE};
 use crate::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
-    FileRequest, OpenOptions,
+    OpenOptions,
 };
 use crate::host::sequences::{Answer, Requests};
 use crate::locked;
@@ -121,33 +121,8 @@ impl Files {
         self.execute(request).map_err(|kind| DiskError { kind, operation, path })
     }
 
-    pub(super) fn perform_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskError> {
-        let path = request.path(|file| self.path_of(file));
-        self.execute_file_request(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
-    }
-
     pub(super) fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
         locked(&self.handles).files.get(&file.0).map(|open| open.path.clone())
-    }
-
-    fn execute_file_request(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
-        if self.read_only && !matches!(request, FileRequest::ReadAt { .. } | FileRequest::FlushData { .. }) {
-            return Err(DiskErrorKind::ReadOnly);
-        }
-        let answer = match request {
-            FileRequest::OpenWith { path, options } => {
-                open_with(&self.real_path(path), *options).map(|file| self.register_file(file, path.clone()))
-            }
-            FileRequest::Append { file, bytes } => {
-                self.append(&*self.file_of(*file)?, bytes).map(DiskAnswer::Length)
-            }
-            FileRequest::ReadAt { file, offset, length } => {
-                read_at(&*self.file_of(*file)?, *offset, *length).map(DiskAnswer::Bytes)
-            }
-            FileRequest::SetLen { file, length } => done(self.file_of(*file)?.set_len(*length)),
-            FileRequest::FlushData { file } => done(self.file_of(*file)?.sync_data()),
-        };
-        Ok(answer?)
     }
 
     /// Writes `bytes` at the end of the file, and returns its new length.
@@ -179,6 +154,17 @@ impl Files {
             DiskRequest::FlushDirectory { path } => done(File::open(self.real_path(&path))?.sync_all())?,
             DiskRequest::LockDirectory { path } => self.lock_directory(path)?,
             DiskRequest::RemoveDirectory { path } => done(self.remove_directory(&path))?,
+            DiskRequest::OpenWith { path, options } => {
+                self.register_file(open_with(&self.real_path(&path), options)?, path)
+            }
+            DiskRequest::Append { file, bytes } => {
+                DiskAnswer::Length(self.append(&*self.file_of(file)?, &bytes)?)
+            }
+            DiskRequest::ReadAt { file, offset, length } => {
+                DiskAnswer::Bytes(read_at(&*self.file_of(file)?, offset, length)?)
+            }
+            DiskRequest::SetLen { file, length } => done(self.file_of(file)?.set_len(length))?,
+            DiskRequest::FlushData { file } => done(self.file_of(file)?.sync_data())?,
         };
         Ok(answer)
     }
@@ -280,21 +266,22 @@ impl Requests for Files {
         std::future::ready(self.perform(request))
     }
 
-    fn file_request(&self, request: FileRequest) -> impl Future<Output = Answer> + Send {
-        std::future::ready(self.perform_file(&request))
-    }
-
     fn close_file(&self, file: FileHandle) {
         self.close(file);
     }
 }
 
 const fn is_change(request: &DiskRequest) -> bool {
-    use DiskRequest::{Create, CreateDirectory, Remove, RemoveDirectory, Rename, Write};
+    use DiskRequest::{
+        Append, Create, CreateDirectory, OpenWith, Remove, RemoveDirectory, Rename, SetLen, Write,
+    };
     matches!(
         request,
         Create { .. }
+            | OpenWith { .. }
             | Write { .. }
+            | Append { .. }
+            | SetLen { .. }
             | Rename { .. }
             | Remove { .. }
             | CreateDirectory { .. }

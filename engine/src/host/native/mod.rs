@@ -20,7 +20,7 @@ mod runtime_tests;
 #[cfg(test)]
 mod tests;
 
-use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle, FileRequest};
+use super::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 use super::observe::{CommitEvent, Reported};
 use super::sequences::Answer;
 use super::{Host, Machine, Unscheduled, Work, sequences};
@@ -78,9 +78,6 @@ impl NativeMachine {
     /// A machine on the current tokio runtime (with its timer enabled), whose disk's root is `base`. Creates
     /// `base`, and flushes it and its ancestors on the same file system, so that the root itself survives a
     /// crash.
-    ///
-    /// # Errors
-    /// [`NativeError`].
     pub fn new(base: &Path) -> Result<Arc<Self>, NativeError> {
         Self::create(base, false)
     }
@@ -231,11 +228,6 @@ impl Machine for NativeMachine {
             _ => request.path(|file| self.calls.files.path_of(file)),
         };
         self.request(path, |files| files.perform(request))
-    }
-
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        let path = request.path(|file| self.calls.files.path_of(file));
-        self.request(path, move |files| files.perform_file(&request))
     }
 
     fn write_and_flush_data(

@@ -72,10 +72,6 @@ impl Machine for ThreadLimit {
         self.current().disk(request)
     }
 
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Answer> {
-        self.current().file_operation(request)
-    }
-
     fn close(&self, file: FileHandle) {
         self.healthy.close(file);
     }

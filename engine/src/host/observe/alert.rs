@@ -30,7 +30,11 @@ impl Alert {
     }
 
     /// An alert about a record that was found to be unusable when the store was opened.
-    pub const fn of_unusable_record(topic: &'static str, record: RecordName, peer: Option<Did>) -> Self {
+    pub(crate) const fn of_unusable_record(
+        topic: &'static str,
+        record: RecordName,
+        peer: Option<Did>,
+    ) -> Self {
         Self { topic, record: Some(record), peer, is_once_per_open: true }
     }
 }

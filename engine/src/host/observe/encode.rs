@@ -110,7 +110,6 @@ impl Encode for DiskErrorKind {
 ///
 /// Each line is `FORM Type: conversion;`. The form `byte` appends one byte, `number` a LEB128 number, and
 /// `bytes` a slice as it is. The lines must be grouped in that order.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! encoded {
     (
@@ -118,21 +117,21 @@ macro_rules! encoded {
         $(number $number:ty: $as_number:expr;)*
         $(bytes $bytes:ty: $as_bytes:expr;)*
     ) => {
-        $(impl $crate::host::observe::Encode for $byte {
+        $(impl $crate::internal::host::observe::Encode for $byte {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let byte: fn(&Self) -> u8 = $as_byte;
                 out.push(byte(self));
             }
         })*
-        $(impl $crate::host::observe::Encode for $number {
+        $(impl $crate::internal::host::observe::Encode for $number {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let number: fn(&Self) -> u64 = $as_number;
-                $crate::host::observe::number(number(self), out);
+                $crate::internal::host::observe::number(number(self), out);
             }
         })*
-        $(impl $crate::host::observe::Encode for $bytes {
+        $(impl $crate::internal::host::observe::Encode for $bytes {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let bytes: fn(&Self) -> &[u8] = $as_bytes;
@@ -165,7 +164,6 @@ encoded! {
 /// The input is `EventEnum, KindEnum;`, followed by `Variant = number "word" { field: Type, };` for each
 /// event. The macro also implements `Event` and `Encode` for the event enum. That `Encode` writes only the
 /// fields, so the caller must write the kind's number before them.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! events {
     (
@@ -208,7 +206,7 @@ macro_rules! events {
             }
         }
 
-        impl $(<$lifetime>)? $crate::host::observe::Event for $event $(<$lifetime>)? {
+        impl $(<$lifetime>)? $crate::internal::host::observe::Event for $event $(<$lifetime>)? {
             fn kind(&self) -> u8 {
                 self.kind() as u8
             }
@@ -218,11 +216,11 @@ macro_rules! events {
             }
         }
 
-        impl $(<$lifetime>)? $crate::host::observe::Encode for $event $(<$lifetime>)? {
+        impl $(<$lifetime>)? $crate::internal::host::observe::Encode for $event $(<$lifetime>)? {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {
-                    $( Self::$variant $({ $($field,)* })? => { $($( $crate::host::observe::Encode::encode($field, out); )*)? } )*
+                    $( Self::$variant $({ $($field,)* })? => { $($( $crate::internal::host::observe::Encode::encode($field, out); )*)? } )*
                 }
                 // `out` is otherwise unused if no variant has fields.
                 let _ = out;

@@ -7,21 +7,20 @@
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
 
 mod alert;
-mod commit;
-mod encode;
+pub(crate) mod commit;
+pub(crate) mod encode;
 
-pub use alert::Alert;
-pub use commit::{CommitEvent, CommitKind};
-pub use encode::{Encode, Event, number};
+pub(crate) use alert::Alert;
+pub(crate) use commit::CommitEvent;
+pub(crate) use encode::{Encode, Event, number};
 
-pub use crate::identity::NodeLookup;
+pub(crate) use crate::identity::NodeLookup;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt;
 
 /// Replaces the digest in [`CommitEvent::BatchFailed`] if the machine does not need it.
-#[doc(hidden)]
 pub const NO_STATE_DIGEST: [u8; 32] = [u8::MAX; 32];
 
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the

@@ -60,7 +60,7 @@ async fn a_forged_introduction_does_not_make_the_real_message_a_duplicate() {
         (Sender::Claimed(ALICE), message(Kind::Reply, 1)),
         (Sender::Bound(ALICE), message(Kind::Ordinary, 1)),
     ] {
-        assert_eq!(bob.take_frame(from, &frame(message, FIRST_ATTEMPT)), Ok(Received::Recorded));
+        assert_eq!(bob.receive(from, &frame(message, FIRST_ATTEMPT)), Ok(Received::Recorded));
     }
 }
 
@@ -88,7 +88,7 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
         let world = World::new();
         world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
         let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
-        let received = bob.take_frame(from, &frame(message(kind, 1), FIRST_ATTEMPT));
+        let received = bob.receive(from, &frame(message(kind, 1), FIRST_ATTEMPT));
         world.advance_ms(1_000).await;
         assert_eq!(received, expected, "{kind:?} from {from:?}");
         assert_eq!(world.count(Answered), usize::from(expected.is_ok()), "what is dropped is not answered");
@@ -102,7 +102,7 @@ const ATTACKER: Did = Did([3; 20]);
 /// one token every 125 ms, so the flood takes each token soon after it appears.
 async fn flood_with_openings(world: &World, device: &Receipts) {
     for attempt in 0.. {
-        let _ = device.take_frame(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 9), attempt));
+        let _ = device.receive(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 9), attempt));
         world.advance_ms(25).await;
     }
 }
@@ -115,7 +115,7 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     world.add_device(ATTACKER, ReceiptsConfig::DEFAULT, instant_handler);
     // The attacker uses up the initial burst, and then keeps the bucket empty during Alice's send.
     for _ in 0..=ReceiptsConfig::DEFAULT.introduction_burst.get() {
-        let _ = bob.take_frame(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
+        let _ = bob.receive(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
     }
     let result = futures_util::select_biased! {
         result = Box::pin(alice.send(BOB, message(Kind::Reply, 1), NO_JITTER)).fuse() => result,
@@ -130,11 +130,11 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
 async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
-    let malformed = bob.take_frame(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
+    let malformed = bob.receive(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
     assert!(matches!(malformed, Err(Dropped::Malformed(_))), "{malformed:?}");
     let id = MessageId([1; 16]);
     let attempt = FIRST_ATTEMPT;
-    let receipt = bob.take_frame(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());
+    let receipt = bob.receive(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());
     let unexpected = Dropped::NobodyWaits(Attempt { peer: ALICE, message: id, number: attempt });
     assert_eq!(receipt, Err(unexpected));
     assert_eq!(world.count(ReceiptKind::Dropped), 2);
@@ -151,7 +151,7 @@ async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
         world.set_wire_policy(move |_| wire);
         deliver_reply(&bob, FIRST_ATTEMPT).unwrap();
         world.advance_ms(20_000).await;
-        assert_eq!(bob.counters(), Counters { answers_not_sent: 1, ..Counters::default() });
+        assert_eq!(bob.counters(), Counters { recorded: 1, answers_not_sent: 1, ..Counters::default() });
         assert_eq!(world.events(&[HandlerStarted]), [(handler_start_ms, HandlerStarted, 1)]);
     }
 }

@@ -152,7 +152,7 @@ async fn dropped_message_answered_acknowledges_a_dropped_message() {
     for config in configs_with_and_without(Bug::DroppedMessageAnswered) {
         let pair = new_pair(config, instant_handler);
         let dropped =
-            pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Ordinary, 1), FIRST_ATTEMPT));
+            pair.bob.receive(Sender::Claimed(ALICE), &frame(message(Kind::Ordinary, 1), FIRST_ATTEMPT));
         assert_eq!(dropped, Err(Dropped::NotBound));
         pair.world.advance_ms(1_000).await;
         answered.push(pair.world.count(Answered));

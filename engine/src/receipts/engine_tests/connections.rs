@@ -75,7 +75,7 @@ fn the_receipt_of_a_reply_needs_proof_or_the_connection_of_its_attempt() {
         while locked(&device.used).len() < attempt as usize {
             machine.pass(Duration::from_secs(1));
         }
-        let verdict = alice.take_frame(from, &encode_answer(kind, message(kind, 1).id, attempt));
+        let verdict = alice.receive(from, &encode_answer(kind, message(kind, 1).id, attempt));
         let expected = if is_accepted { Ok(Received::Acknowledged) } else { Err(Dropped::NotBound) };
         assert_eq!(verdict, expected, "{kind:?}, attempt {attempt}, {from:?}");
         let used =
@@ -89,7 +89,7 @@ fn each_copy_of_a_reply_is_answered_on_its_own_connection() {
     let (machine, device, bob) = start();
     let reply = Frame::Message { message: message(Kind::Reply, 1), attempt: 1 }.encode();
     for connection in [7, 5] {
-        bob.take_frame(Sender::ClaimedOn(ALICE, ConnectionId(connection)), &reply).unwrap();
+        bob.receive(Sender::ClaimedOn(ALICE, ConnectionId(connection)), &reply).unwrap();
         machine.settle();
     }
     assert_eq!(*locked(&device.used), [7, 5]);

@@ -96,7 +96,7 @@ async fn start_bob(world: &World, crash_point: CrashPoint) -> ReceiptsConfig {
         let never_ends = is_blocker || crash_point == CrashPoint::DuringHandler;
         if never_ends { std::future::pending().await } else { Handled::NotYet }
     });
-    bob.take_frame(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, BLOCKER), BLOCKER.into())).unwrap();
+    bob.receive(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, BLOCKER), BLOCKER.into())).unwrap();
     world.advance_ms(1).await;
     if crash_point == CrashPoint::BeforeReceipt {
         world.set_wire_policy(|frame| if is_receipt(frame) { Wire::Stalls } else { Wire::Delivers });

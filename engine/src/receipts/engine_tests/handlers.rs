@@ -16,7 +16,7 @@ async fn deliver_two_messages<F: Future<Output = Handled> + Send + 'static>(
     let bob = world.add_device(BOB, ReceiptsConfig { handlers, ..ReceiptsConfig::DEFAULT }, handler);
     // A reply is part of an introduction, so Bob accepts it although the sender's identity is only claimed.
     for id in [1, 2] {
-        bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, id), u32::from(id))).unwrap();
+        bob.receive(Sender::Claimed(ALICE), &frame(message(Kind::Reply, id), u32::from(id))).unwrap();
     }
     world.advance_ms(100_000).await;
     assert_eq!(
@@ -53,7 +53,7 @@ async fn a_failed_or_panicking_handler_is_counted_and_sends_nothing() {
         Handled::Failed
     };
     let (world, bob) = deliver_two_messages(1, panics_then_fails).await;
-    assert_eq!(bob.counters(), Counters { handlers_failed: 2, ..Counters::default() });
+    assert_eq!(bob.counters(), Counters { recorded: 2, handlers_failed: 2, ..Counters::default() });
     // Each message got its one receipt on arrival. The failures added none.
     assert_eq!((world.count(HandlerEnded), world.count(Answered)), (2, 2));
 }
@@ -63,38 +63,32 @@ async fn a_full_backlog_drops_messages_until_a_handler_ends() {
     let world = World::new();
     // This world has no device for Alice, so the receipts are discarded.
     world.set_wire_policy(|_| Wire::Loses);
-    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
-    let max_backlog = 1;
-    let receive = |id| {
-        bob.receive_within(
-            max_backlog,
-            Sender::Bound(ALICE),
-            &frame(message(Kind::Ordinary, id), FIRST_ATTEMPT),
-        )
-    };
-    assert_eq!([receive(1), receive(2)], [Ok(Received::Recorded), Err(NotTaken::Busy)]);
+    let config = ReceiptsConfig { max_backlog: 1, ..ReceiptsConfig::DEFAULT };
+    let bob = world.add_device(BOB, config, handler_taking_20_s);
+    let receive = |id| bob.receive(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, id), FIRST_ATTEMPT));
+    assert_eq!([receive(1), receive(2)], [Ok(Received::Recorded), Err(Dropped::Busy)]);
     // The first handler ends after 20 s, which frees the backlog. The dropped message got no receipt.
     world.advance_ms(20_001).await;
     assert_eq!(world.count(ReceiptKind::Answered), 1);
     assert_eq!(receive(2), Ok(Received::Recorded));
-    assert_eq!(bob.traffic().dropped["busy"], 1);
+    assert_eq!(bob.counters().dropped["busy"], 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_sender_that_fills_the_backlog_leaves_the_others_their_shares() {
     let world = World::new();
     world.set_wire_policy(|_| Wire::Loses);
-    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
     let max_backlog = 16;
+    let config = ReceiptsConfig { max_backlog, ..ReceiptsConfig::DEFAULT };
+    let bob = world.add_device(BOB, config, handler_taking_20_s);
     let copy = frame(message(Kind::Reply, 1), FIRST_ATTEMPT);
-    let flood =
-        |from| (0..max_backlog).filter(|_| bob.receive_within(max_backlog, from, &copy).is_ok()).count();
+    let flood = |from| (0..max_backlog).filter(|_| bob.receive(from, &copy).is_ok()).count();
     let senders = [Sender::Claimed(ALICE), Sender::Claimed(BOB), Sender::Bound(ALICE), Sender::Bound(BOB)];
     // All claimed senders count as one.
     assert_eq!(senders.map(flood), [16, 0, 4, 2]);
     let others = [3, 4, 5].map(|number| Sender::Bound(Did([number; 20])));
     assert_eq!(others.map(flood), [1, 1, 0]);
-    assert_eq!(bob.traffic().backlog, max_backlog + max_backlog / 2);
+    assert_eq!(bob.counters().backlog, max_backlog + max_backlog / 2);
     world.advance_ms(20_001).await;
     assert_eq!(flood(Sender::Bound(BOB)), 16);
 }

@@ -106,7 +106,7 @@ impl Device for TestDevice {
         let arrival = async move {
             host.sleep(Duration::from_millis(LATENCY_MS)).await;
             let destination = devices.lock().unwrap().get(&to).cloned();
-            let _ = destination.expect("the destination exists").take_frame(from, &bytes);
+            let _ = destination.expect("the destination exists").receive(from, &bytes);
         };
         self.host.spawn("wire", arrival).unwrap();
         std::future::ready(Ok(())).boxed()
@@ -228,7 +228,7 @@ fn frame(message: Message, attempt: u32) -> Bytes {
 /// Hands `device` one attempt of Alice's introduction reply with id 1, bypassing the wire. Her identity is
 /// only claimed.
 fn deliver_reply(device: &Receipts, attempt: u32) -> Result<Received, Dropped> {
-    device.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt))
+    device.receive(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt))
 }
 
 const fn is_receipt(frame: &Frame) -> bool {

@@ -133,8 +133,8 @@ async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() 
     assert_eq!(alice.send_without_receipt(BOB, message(Kind::Ordinary, 1)).await.unwrap(), Delivery::Sent);
     world.advance_ms(60_000).await;
     assert_eq!([ReceiptKind::HandlerEnded, ReceiptKind::Answered].map(|kind| world.count(kind)), [1, 0]);
-    assert_eq!(alice.traffic(), Traffic { sent_unproven: 1, ..Traffic::default() });
-    assert_eq!(bob.traffic(), Traffic { recorded: 1, ..Traffic::default() });
+    assert_eq!(alice.counters(), Counters { sent_unproven: 1, ..Counters::default() });
+    assert_eq!(bob.counters(), Counters { recorded: 1, ..Counters::default() });
 }
 
 #[tokio::test(start_paused = true)]
@@ -150,7 +150,7 @@ async fn dropping_an_acknowledged_send_leaves_a_newer_send_of_its_message_waitin
     let mut second = send();
     assert!(second.as_mut().now_or_never().is_none());
     drop(first);
-    assert_eq!(alice.traffic().waiting, 1);
+    assert_eq!(alice.counters().waiting, 1);
     assert_eq!(second.await.unwrap(), Delivery::Acknowledged { attempt: 1 });
 }
 
@@ -172,7 +172,7 @@ async fn an_ordinary_send_needs_a_proven_receipt_that_is_not_of_a_reply() {
         let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
         let mut send = alice.send(BOB, message(kind, 1), NO_JITTER).boxed();
         assert!((&mut send).now_or_never().is_none());
-        assert_eq!(alice.take_frame(from, receipt).map_err(|dropped| dropped.id()), expected, "{kind:?}");
+        assert_eq!(alice.receive(from, receipt).map_err(|dropped| dropped.id()), expected, "{kind:?}");
         assert_eq!(send.now_or_never().is_some(), expected.is_ok(), "{kind:?}");
     }
 }

@@ -3,7 +3,7 @@
 use super::{DEADLINES_MS, MESSAGE, ONE_SLOT, UNTIL_SECOND_ATTEMPT_MS};
 use super::{at_ms, begin, key, receipt_for, run_unanswered};
 use crate::bugs::{Bug, Bugs};
-use crate::receipts::waits::{Due, Jitter, Waits};
+use crate::receipts::waits::{ATTEMPTS, Due, Jitter, Waits};
 
 /// The results of `scenario` with and without the bug.
 fn with_and_without<T>(bug: Bug, scenario: impl Fn(Bugs) -> T) -> [T; 2] {
@@ -13,7 +13,7 @@ fn with_and_without<T>(bug: Bug, scenario: impl Fn(Bugs) -> T) -> [T; 2] {
 #[test]
 fn a_full_table_that_evicts_never_notifies_the_oldest_send() {
     let [evicts, refuses] = with_and_without(Bug::FullWaitsEvict, |bugs| {
-        let mut waits = Waits::new(2, bugs);
+        let mut waits = Waits::new(2, ATTEMPTS, bugs);
         // Three sends begin 1 ms apart, in a table with room for two.
         let _ = [1, 2, 3].map(|message| begin(&mut waits, message, at_ms(message.into())));
         [1, 2, 3].map(|message| waits.receipt(receipt_for(message, 1), at_ms(4)))
@@ -25,7 +25,7 @@ fn a_full_table_that_evicts_never_notifies_the_oldest_send() {
 #[test]
 fn a_receipt_matched_by_message_closes_the_wait_of_another_attempt() {
     let closed = with_and_without(Bug::ReceiptMatchedByMessage, |bugs| {
-        let mut waits = Waits::new(ONE_SLOT, bugs);
+        let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, bugs);
         begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
         for due_ms in UNTIL_SECOND_ATTEMPT_MS {
             waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();
@@ -39,7 +39,7 @@ fn a_receipt_matched_by_message_closes_the_wait_of_another_attempt() {
 #[test]
 fn a_late_receipt_that_counts_acknowledges_an_attempt_that_timed_out() {
     let timed_out_and_acknowledged = with_and_without(Bug::LateReceiptCounts, |bugs| {
-        let mut waits = Waits::new(ONE_SLOT, bugs);
+        let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, bugs);
         begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
         let timed_out =
             matches!(waits.due(key(MESSAGE), at_ms(10_000)), Some(Due::TimedOut { number: 1, .. }));
@@ -67,7 +67,7 @@ fn unbounded_retries_never_end() {
 #[test]
 fn waits_that_are_kept_after_their_timeout_refuse_for_ever() {
     let refused = with_and_without(Bug::WaitKeptAfterTimeout, |bugs| {
-        let mut waits = Waits::new(ONE_SLOT, bugs);
+        let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, bugs);
         begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
         for due_ms in DEADLINES_MS {
             waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();

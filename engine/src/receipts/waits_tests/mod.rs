@@ -11,6 +11,7 @@ use super::{Begins, Due, Jitter, NoPlace, Waits};
 use crate::bugs::Bugs;
 use crate::identity::Did;
 use crate::receipts::frame::{Attempt, MessageId};
+use crate::receipts::waits::ATTEMPTS;
 use crate::units::MonotonicNs;
 use std::time::Duration;
 
@@ -53,7 +54,7 @@ struct Schedule {
 
 /// Runs a send that gets no receipt, for at most 5 attempts.
 fn run_unanswered(jitter: Jitter, bugs: Bugs) -> Schedule {
-    let mut waits = Waits::new(ONE_SLOT, bugs);
+    let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, bugs);
     let mut deadline = waits.begin(key(MESSAGE), (WINDOW, jitter), (), at_ms(0)).unwrap().closes;
     let mut attempts = vec![(1, 0)];
     while attempts.len() < 5 {
@@ -108,7 +109,7 @@ fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
         (12_500, 2, true),
         (12_500, 3, false),
     ] {
-        let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+        let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, Bugs::NONE);
         begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
         for due_ms in UNTIL_SECOND_ATTEMPT_MS.into_iter().filter(|due_ms| now_ms >= *due_ms) {
             waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();
@@ -122,7 +123,7 @@ fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
 
 #[test]
 fn a_receipt_from_another_device_ends_nothing() {
-    let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+    let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, Bugs::NONE);
     begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
     let forged = Attempt { peer: Did([2; 20]), ..receipt_for(MESSAGE, 1) };
     assert_eq!(waits.receipt(forged, at_ms(1)), None);
@@ -131,7 +132,7 @@ fn a_receipt_from_another_device_ends_nothing() {
 
 #[test]
 fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
-    let mut waits = Waits::new(256, Bugs::NONE);
+    let mut waits = Waits::new(256, ATTEMPTS, Bugs::NONE);
     for message in 0..=255 {
         begin(&mut waits, message, at_ms(0)).unwrap();
     }
@@ -148,7 +149,7 @@ fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
 
 #[test]
 fn a_finished_or_cancelled_send_frees_its_slot() {
-    let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+    let mut waits = Waits::new(ONE_SLOT, ATTEMPTS, Bugs::NONE);
     begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
     assert!(waits.give_up(key(MESSAGE)));
     assert!(!waits.give_up(key(MESSAGE)));

@@ -99,7 +99,7 @@ impl Checker {
 proptest! {
     #[test]
     fn every_send_ends_once_and_attempts_follow_one_another(actions in actions()) {
-        let waits = Waits::new(CAPACITY, Bugs::NONE);
+        let waits = Waits::new(CAPACITY, ATTEMPTS, Bugs::NONE);
         let mut checker = Checker { waits, attempts: BTreeMap::new(), now_ms: 0 };
         for action in actions {
             checker.apply(action);

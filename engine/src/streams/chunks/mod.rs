@@ -88,9 +88,6 @@ pub enum CutError {
 /// An ordinary frame may replace a delegation with a reference to one that was sent earlier, but that works
 /// only if frames are decoded in arrival order. A chunked payload is decoded later, after reassembly, so it
 /// carries the origin's and the last hop's delegations in full.
-///
-/// # Errors
-/// [`CutError`].
 pub fn cut(payload: &Payload, chunk_bytes: usize) -> Result<impl ExactSizeIterator<Item = Chunk>, CutError> {
     let message = payload.encoded().clone();
     let message_bytes = message.len();
@@ -171,9 +168,6 @@ pub enum NoEnvelope {
 
 impl Envelope {
     /// Parses a verified transaction as an envelope.
-    ///
-    /// # Errors
-    /// [`NoEnvelope`].
     pub fn of(verified: &Verified) -> Result<Self, NoEnvelope> {
         let transaction = verified.transaction();
         if transaction.kind() != MessageKind::Chunk {
@@ -192,9 +186,6 @@ impl Envelope {
 
     /// Decodes the reassembled `message` and checks that it matches this envelope. The caller must still
     /// verify it.
-    ///
-    /// # Errors
-    /// [`NotLogical`].
     pub fn open(&self, message: Bytes) -> Result<Payload, NotLogical> {
         let payload = Payload::decode(message)?;
         let transaction = &payload.transaction;

@@ -312,9 +312,6 @@ impl Reassembly {
     ///
     /// A complete message gets its tombstone at once, so its later copies are dropped even if the caller then
     /// refuses it. A [`Node`](crate::streams::node::Node) waits for the admission instead.
-    ///
-    /// # Errors
-    /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
         self.take_with(peer, envelope, now, Tombstone::of(envelope))
     }

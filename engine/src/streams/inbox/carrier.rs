@@ -18,7 +18,7 @@ pub const RELAY_INBOX_MAX_ELEMENTS: usize = 64;
 #[derive(Clone, Copy, Debug)]
 pub struct CarrierConfig {
     /// How long mail is kept, in milliseconds; at most
-    /// [`RELAY_INBOX_MAX_MS`](crate::streams::RELAY_INBOX_MAX_MS).
+    /// [`RELAY_INBOX_MAX_MS`](crate::streams::transaction::RELAY_INBOX_MAX_MS).
     pub lifetime_ms: u64,
     /// The limit on the bytes of mail in all inboxes together.
     pub budget_bytes: u64,

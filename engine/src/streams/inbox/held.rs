@@ -98,9 +98,6 @@ impl HeldMail {
     }
 
     /// Decodes held mail without verifying it.
-    ///
-    /// # Errors
-    /// [`DecodeError`].
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         // Checks the marker and starts reading after it.
         let mut reader = Reader::behind(HELD_MAIL_MARKER, &bytes).ok_or(DecodeError::NoMarker)?;
@@ -120,9 +117,6 @@ impl HeldMail {
     /// Verifies mail at its `destination`, whose clock reads `now`. Checks its kind and destination, that its
     /// hold time is not ahead by more than the clock tolerance, and all three proofs as of the hold time.
     /// Admit the result with [`Introducer::Inbox`](crate::streams::record::Introducer::Inbox).
-    ///
-    /// # Errors
-    /// [`WitnessError`].
     pub fn witness(
         self,
         destination: Did,

@@ -65,9 +65,6 @@ pub struct Namespace {
 
 impl Namespace {
     /// Creates a namespace.
-    ///
-    /// # Errors
-    /// [`NamespaceError::Name`].
     pub fn new(name: &str, delegates: Delegates) -> Result<Self, NamespaceError> {
         let Ok(length @ 1..) = u8::try_from(name.len()) else {
             return Err(NamespaceError::Name { name: name.to_owned() });
@@ -94,9 +91,6 @@ pub struct Namespaces(Vec<Namespace>);
 
 impl Namespaces {
     /// Adds a namespace.
-    ///
-    /// # Errors
-    /// [`NamespaceError::Twice`].
     pub fn declare(&mut self, namespace: Namespace) -> Result<(), NamespaceError> {
         if self.0.iter().any(|declared| declared.prefix == namespace.prefix) {
             return Err(NamespaceError::Twice { name: namespace.name() });

@@ -81,9 +81,6 @@ pub struct ReferenceNamespace {
 
 impl ReferenceNamespace {
     /// Opens the namespace with an `epoch` that has never been used.
-    ///
-    /// # Errors
-    /// [`NamespaceError::Name`].
     pub fn open(name: &str, epoch: Epoch) -> Result<Self, NamespaceError> {
         // The namespace takes over both the replay check and the quota's message limit from the engine.
         let namespace = Namespace::new(name, Delegates { replay: true, message_limit: true })?;
@@ -103,9 +100,6 @@ impl ReferenceNamespace {
 
     /// Parses the `data` of a dispatched transaction, and returns the content that the application may act
     /// on. This succeeds at most once per payload.
-    ///
-    /// # Errors
-    /// [`NotActed`].
     pub fn act(&mut self, origin: Did, data: &Bytes) -> Result<Bytes, NotActed> {
         let ParsedPayload { epoch, incarnation, number, content } =
             read(data, self.namespace.prefix()).ok_or(NotActed::Malformed)?;
@@ -187,9 +181,6 @@ pub struct ReferenceSender {
 
 impl ReferenceSender {
     /// Opens a sender. `incarnation` must be higher than that of all its earlier boots.
-    ///
-    /// # Errors
-    /// [`NamespaceError::Name`].
     pub fn open(name: &str, incarnation: u64) -> Result<Self, NamespaceError> {
         // A sender uses only the namespace's prefix, so it takes over no checks.
         let namespace = Namespace::new(name, Delegates::default())?;

@@ -12,7 +12,7 @@ use crate::streams::key::NetworkId;
 use crate::streams::quota::{LaneQuota, QuotaConfig};
 use crate::streams::verify::Verified;
 use crate::streams::window::{Digest, VerdictKind};
-use crate::streams::{Streams, StreamsConfig, Tuning};
+use crate::streams::{Streams, StreamsConfig};
 use crate::units::WallMs;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
@@ -126,10 +126,10 @@ async fn a_delivered_message_that_a_stranger_holds_ahead_holds_up_nothing() {
 #[tokio::test]
 async fn the_custody_limit_of_one_stream_does_not_pause_the_others() {
     let config = StreamsConfig { quota: None, ..fixtures::config(Bugs::NONE) };
-    let tuning = Tuning { custody_entries: 256.try_into().unwrap(), ..Tuning::default() };
     let machine = TestMachine::new();
     machine.set_wall(NOW);
-    let streams = Streams::open_tuned(&machine.host(), DiskPath::new("data/store"), config, tuning).await;
+    let config = StreamsConfig { custody_entries: 256.try_into().unwrap(), ..config };
+    let streams = Streams::open(&machine.host(), DiskPath::new("data/store"), config).await;
     let node = Node::new(streams.unwrap(), receiver);
     let pass = Pass::run(&node, (0..128).map(mail).chain([other_mail(999)])).await;
     assert_eq!(locked(&pass.dispatched).last(), Some(&999));

@@ -115,9 +115,9 @@ impl QuotaUndo {
 
 /// The record that a full table has chosen to evict.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct QuotaEviction {
+    /// The stream whose buckets are dropped.
     pub stream: StreamKey,
 }
 

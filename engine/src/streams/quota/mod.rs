@@ -9,11 +9,12 @@
 //! resets the quota, because it limits load and plays no part in replay protection.
 
 mod eviction;
-mod lane;
+pub(crate) mod lane;
 #[cfg(test)]
 mod tests;
 
-pub use lane::{OriginQuota, QuotaEviction, QuotaUndo};
+pub(crate) use lane::QuotaEviction;
+pub use lane::{OriginQuota, QuotaUndo};
 
 use super::key::{Class, StreamKey};
 use super::wire::put_number;

@@ -43,7 +43,6 @@ const REFERENCE_TAG: u8 = 1;
 
 /// Why a frame cannot be turned into a payload, and is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "each message says what its fields are")]
 pub enum FrameError {
     /// The frame is malformed.
     #[error(transparent)]

@@ -37,9 +37,9 @@ mod sent;
 mod tests;
 
 pub use frame::FrameError;
-pub use received::{Miss, ReceivedReferences, ReceiverCounters};
+pub use received::{Miss, ReceivedReferences};
 pub use resolver::{Resolution, Resolver};
-pub use sent::{SenderCounters, SentReferences};
+pub use sent::SentReferences;
 
 use super::transaction::{DELEGATION_MAX_BYTES, put_delegation};
 use crate::identity::delegation::Delegation;
@@ -86,7 +86,6 @@ impl fmt::Display for DelegationDigest {
 
 /// A frame's field for one delegation. It is unrelated to connection slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
 pub enum Slot {
     /// The delegation itself. `stamp` is the send time by the sender's clock, which the receiver only echoes.
     Inline { delegation: Delegation, stamp: MonotonicNs },

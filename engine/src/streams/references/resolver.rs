@@ -48,10 +48,8 @@ pub struct Resolution {
     /// The number of entries in the connection's table, if the table was consulted.
     pub entries: Option<usize>,
     /// With [`Bug::MissedFrameHeld`]: a request for the missing delegation.
-    #[doc(hidden)]
     pub request: Option<Answer>,
     /// With [`Bug::MissedFrameHeld`]: the frame keeps its credit.
-    #[doc(hidden)]
     pub is_held: bool,
 }
 
@@ -104,7 +102,6 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
     }
 
     /// The hook for [`Bug::ReferencesResolvedAtDequeue`]. Without that bug, it returns the frame unchanged.
-    #[doc(hidden)]
     pub fn on_dequeue(&mut self, peer: Peer, generation: u64, frame: &Bytes, now: MonotonicNs) -> Resolution {
         if self.bugs.has(Bug::ReferencesResolvedAtDequeue) {
             return self.resolve(peer, generation, frame, now);
@@ -114,7 +111,6 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
 
     /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with the delegations that the peer has
     /// resent on request. A frame that still misses is dropped.
-    #[doc(hidden)]
     pub fn release_held<'a>(
         &mut self,
         peer: Peer,

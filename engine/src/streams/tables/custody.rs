@@ -107,7 +107,7 @@ impl Tables {
         }
         let in_stream = self.receivers.get(arriving.stream).map_or(0, |receiver| receiver.custody.len());
         // The node has a limit, and so has each stream, because its entries must fit in one record.
-        let node_limit = self.tuning.custody_entries.get();
+        let node_limit = self.config.custody_entries.get();
         let (held, limit) = if self.custody.len() >= node_limit {
             (self.custody.len(), node_limit)
         } else if in_stream >= CUSTODY_MAX_ENTRIES {

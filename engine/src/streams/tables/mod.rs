@@ -9,11 +9,11 @@
 //! The stream of a bad record is refused. Such a record is also called unrestorable.
 
 mod admit;
-mod counters;
+pub(crate) mod counters;
 mod custody;
 mod reserve;
 mod restore;
-mod snapshot;
+pub(crate) mod snapshot;
 mod state;
 mod sweep;
 
@@ -22,9 +22,12 @@ pub use counters::{Counters, RefusedByLimit, TableUse};
 pub(super) use restore::decode_stream;
 pub use restore::{BadStream, Unrestorable};
 pub use snapshot::Snapshot;
+#[cfg(test)]
 pub use state::StateDigest;
+#[cfg(test)]
 pub use sweep::SWEPT_AT_A_TIME;
 
+use super::StreamsConfig;
 use super::custody::{CustodyIndex, HeldDelivery};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
@@ -32,7 +35,6 @@ use super::quota::{OriginQuota, QuotaCharge, QuotaEviction};
 use super::record::{self, CustodyEntry, Introducer};
 use super::slots::{Charges, SpentIndex, SpentTimes};
 use super::window::Window;
-use super::{StreamsConfig, Tuning};
 use crate::bugs::Bug;
 use crate::commit::Staging;
 use crate::host::observe::{BatchNumber, RecordName};
@@ -119,9 +121,7 @@ type StreamMap<T> = IndexMap<StreamKey, T, FxBuildHasher>;
 
 /// Both tables of one node.
 pub(super) struct Tables {
-    config: StreamsConfig,
-    /// The limits that `config` does not hold, such as the lease length and the size of custody.
-    pub(super) tuning: Tuning,
+    pub(super) config: StreamsConfig,
     senders: StreamMap<SenderStream>,
     /// Boxed, so that the map's spare capacity does not reserve memory for whole streams.
     receivers: StreamMap<Box<ReceiverStream>>,
@@ -151,10 +151,9 @@ pub(super) struct Tables {
 }
 
 impl Tables {
-    pub(super) fn new(config: StreamsConfig, tuning: Tuning) -> Self {
+    pub(super) fn new(config: StreamsConfig) -> Self {
         Self {
             config,
-            tuning,
             senders: StreamMap::default(),
             receivers: StreamMap::default(),
             charges: Charges::new(config.slots),

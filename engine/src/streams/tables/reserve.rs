@@ -40,7 +40,7 @@ impl Tables {
         };
         let key = sender.record_id.key;
         let counter_before = sender.counter;
-        let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
+        let Some(reserved) = sender.counter.reserve(count, self.config.lease_length) else {
             // The sequences would overflow. That follows from the stream's lease, so the error too waits
             // until the record is durable.
             staging.depend_on(key);
@@ -80,7 +80,7 @@ impl Tables {
         let mut counter = Counter::default();
         // A first reservation ends at count - 1, so it always fits.
         let reserved =
-            counter.reserve(count, self.tuning.lease_length).expect("a first reservation cannot overflow");
+            counter.reserve(count, self.config.lease_length).expect("a first reservation cannot overflow");
         self.senders.insert(key.stream, SenderStream { record_id, counter, forgotten_through: None });
         self.stage_new_stream(key, staging);
         reserved_outcome(key, &reserved, staging.batch())

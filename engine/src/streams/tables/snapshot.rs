@@ -44,7 +44,7 @@ impl Tables {
             connections,
             capacity: self.config.capacity,
             slots: self.config.slots,
-            custody_limit: self.tuning.custody_entries.get(),
+            custody_limit: self.config.custody_entries.get(),
         }
     }
 }

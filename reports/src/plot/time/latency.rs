@@ -6,7 +6,7 @@ use crate::plot::theme::Colour;
 use crate::plot::thresholds::Thresholds;
 use crate::plot::{Axis, Line, Marker, Plot, to_f64};
 use groundhog_sim::figures::{Figure, Shape, Span};
-use groundhog_sim::latency::LADDER;
+use groundhog_sim::internal::latency::LADDER;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 

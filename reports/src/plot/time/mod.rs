@@ -20,11 +20,10 @@ use crate::format::{count, round_duration};
 use crate::report::Run;
 use crate::requirement::{Charted, RequirementResult};
 use groundhog_sim::figures::{ByName, Figure, Shape};
-use groundhog_sim::metrics::{
-    BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, MAX_SLICES, THROUGHPUT_OVER_TIME, TimeSeries,
-};
+use groundhog_sim::internal::metrics::{MAX_SLICES, TimeSeries};
+use groundhog_sim::internal::plan::traffic;
+use groundhog_sim::metrics::{BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::traffic;
 use groundhog_sim::units::SimTime;
 use std::ops::Range;
 

@@ -13,7 +13,7 @@ use super::names::MessageNames;
 use super::rows::Rows;
 use crate::sequence_diagram::{Mark, Place, SequenceDiagram};
 use crate::text::wrapped;
-use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{MessageId, NodeId, SimTime};

@@ -3,11 +3,11 @@
 use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
 use crate::timeline::caption::{Caption, copy_suffix, event_text, spaced};
-use groundhog_engine::host::observe::CommitEvent;
-use groundhog_engine::store::name::is_note;
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::name::is_note;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::plan::DiskOperation;
 use groundhog_sim::ledger::event::{DiagramStep, Event, LastStep};
-use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::plan::DiskOperation;
 use groundhog_sim::units::{FaultId, FrameNumber, Life, MessageId, NodeId, REPLAYED};
 
 /// The kind of event that reports an external program's file operation.

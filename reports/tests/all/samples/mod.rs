@@ -5,14 +5,15 @@
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
 use groundhog_sim::figures::{ByName, Cell, Figure, LimitUse, Shape, Span};
-use groundhog_sim::latency::Latency;
+use groundhog_sim::internal::latency::Latency;
+use groundhog_sim::internal::plan::{
+    ClockPlan, Costs, Death, DiskLatency, Fault, FaultKind, LinkPlan, NodePlan, Phase, Profile, When,
+};
+use groundhog_sim::internal::protections::streams::{Act, Burst, Config};
 use groundhog_sim::metrics::TIMELINE;
 use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
-use groundhog_sim::plan::{
-    Action, ClockPlan, Costs, Crypto, Death, DiskLatency, DiskProfile, Entry, FORMAT, Fault, FaultKind,
-    LinkPlan, NodePlan, Phase, Plan, Profile, When,
-};
-use groundhog_sim::protections::streams::{Act, Burst, Config, Streams};
+use groundhog_sim::plan::{Action, Crypto, DiskProfile, Entry, Plan};
+use groundhog_sim::protections::streams::Streams;
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId, SimTime};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -36,36 +37,29 @@ impl Rng {
 
 /// A plan of 32 nodes.
 pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
+    let profile = Profile {
+        disk: DiskProfile::Strict,
+        disk_latency: DiskLatency {
+            metadata_ns: 20_000,
+            transfer_ns: 8_000,
+            flush_ns: 900_000,
+            flush_directory_ns: 700_000,
+            jitter_per_mille: 250,
+        },
+        costs: Costs {
+            signature_ns: 20_000,
+            verification_ns: 53_000,
+            hash_kib_ns: 600,
+            code_kib_ns: 400,
+            handler_ns: 5_000,
+        },
+        disk_capacity_bytes: 0,
+        disk_ignores_case: false,
+    };
     Plan {
-        format: FORMAT,
-        groundhog: "0.1.0".to_owned(),
-        scenario: scenario.to_owned(),
         seed,
         schedule_seed: seed ^ 0x9e37,
-        bugs: Vec::new(),
         crypto: Crypto::Ed25519,
-        profile: Profile {
-            disk: DiskProfile::Strict,
-            disk_latency: DiskLatency {
-                metadata_ns: 20_000,
-                transfer_ns: 8_000,
-                flush_ns: 900_000,
-                flush_directory_ns: 700_000,
-                jitter_per_mille: 250,
-            },
-            costs: Costs {
-                signature_ns: 20_000,
-                verification_ns: 53_000,
-                hash_kib_ns: 600,
-                code_kib_ns: 400,
-                handler_ns: 5_000,
-            },
-            disk_capacity_bytes: 0,
-            disk_ignores_case: false,
-        },
-        protection: Streams.into(),
-        shows: None,
-        regression: None,
         config: Entry::of(&Config {
             network_id: 1,
             stream_capacity: 16_384,
@@ -77,6 +71,7 @@ pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
             slots: None,
             links: Default::default(),
             mail: None,
+            options: Default::default(),
         }),
         nodes: (0..32).map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() }).collect(),
         links: (1..32).map(link).collect(),
@@ -85,8 +80,7 @@ pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
         quiesce_us: 12_000_000,
         end_us: 15_000_000,
         deviations: BTreeMap::from([("failed-batch-landed".to_owned(), 20)]),
-        swarm: Default::default(),
-        own: Entry::default(),
+        ..Plan::new(scenario, Streams.into(), profile)
     }
 }
 
@@ -124,12 +118,12 @@ fn action(id: u32) -> Action {
 
 fn fault(id: u32) -> Fault {
     let node = NodeId((id % 32) as u16);
-    Fault {
-        id: FaultId(id),
-        at: When::Operation { node, life: Life(0), operation: u64::from(id) * 7, phase: Phase::Partly },
-        until_us: None,
-        kind: FaultKind::Crash { node, death: Death::Power, down_us: 40_000, survivors: None },
-    }
+    Fault::new(
+        FaultId(id),
+        When::Operation { node, life: Life(0), operation: u64::from(id) * 7, phase: Phase::Partly },
+        FaultKind::Crash { node, death: Death::Power, down_us: 40_000, survivors: None },
+        None,
+    )
 }
 
 /// An outcome of [`sample_plan`] in which every invariant held.
@@ -345,5 +339,6 @@ pub fn with_run_report<T>(
         exit: exit(failures),
         run: Some((plan, outcome)),
         trace: None,
+        ..Report::default()
     })
 }

@@ -71,12 +71,12 @@ impl Subject for Receiver {
     }
 
     fn open(setup: &Setup) -> Result<Self> {
-        let config = ReceiptsConfig { bugs: setup.bugs, ..ReceiptsConfig::DEFAULT };
+        let config = ReceiptsConfig { max_backlog: MAX_BACKLOG, bugs: setup.bugs, ..ReceiptsConfig::DEFAULT };
         Ok(Self(Receipts::new(&setup.machine.host(), Arc::new(RecordingDevice(setup.clone())), config)))
     }
 
     fn receive(&self, _: Link, (sender, frame): &Self::Frame) -> BoxFuture<'static, Option<&'static str>> {
-        let refusal = match self.0.receive_within(MAX_BACKLOG, *sender, frame) {
+        let refusal = match self.0.receive(*sender, frame) {
             Ok(Received::Duplicate) => Some("duplicate"),
             result => result.err().map(|reason| reason.id()),
         };

@@ -72,7 +72,7 @@ impl Subject for Exchange {
 
     fn open(setup: &Setup) -> Result<Self> {
         let host = setup.machine.host();
-        let config = ReceiptsConfig { bugs: setup.bugs, ..ReceiptsConfig::DEFAULT };
+        let config = ReceiptsConfig { max_backlog: MAX_BACKLOG, bugs: setup.bugs, ..ReceiptsConfig::DEFAULT };
         let sender = Receipts::new(&host, Arc::new(Wire { sender: None }), config);
         let recipient = Receipts::new(&host, Arc::new(Wire { sender: Some(sender.clone()) }), config);
         let exchange = Self { sender: sender.clone(), recipient, has_arrived: Arc::default() };
@@ -91,7 +91,7 @@ impl Subject for Exchange {
     fn receive(&self, over: Link, arrival: &Arrival) -> BoxFuture<'static, Option<&'static str>> {
         self.has_arrived.fetch_or(over == Link::Honest, Ordering::Relaxed);
         let device = if arrival.to == SENDER { &self.sender } else { &self.recipient };
-        let verdict = device.receive_within(MAX_BACKLOG, arrival.from, &arrival.frame);
+        let verdict = device.receive(arrival.from, &arrival.frame);
         Box::pin(ready(verdict.err().map(|reason| reason.id())))
     }
 }
@@ -107,7 +107,7 @@ impl Device for Wire {
         if let Some(sender) = &self.sender
             && to == SENDER
         {
-            _ = sender.receive_within(MAX_BACKLOG, Sender::Bound(RECIPIENT), &frame);
+            _ = sender.receive(Sender::Bound(RECIPIENT), &frame);
         }
         Box::pin(ready(Ok(())))
     }

@@ -4,7 +4,9 @@
 
 use crate::error::Result;
 use crate::runner::calibration::percentile_of;
-use groundhog_reports::{Exit, Failure, count, duration, labelled};
+use groundhog_reports::internal::{duration, labelled};
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::words::count;
 use serde::Serialize;
 
 /// Messages arrive in bursts, so that the fixed cost of a commit does not hide that of a scan.

@@ -311,6 +311,8 @@ impl Subject for RegistryNode {
 /// Its seen table evicts by use, so no time has to pass.
 pub(super) struct ReceiptsNode {
     pub receipts: Receipts,
+    /// A device whose backlog is always full.
+    pub busy: Receipts,
     pub machine: DisklessMachine,
     capacity: u64,
 }
@@ -322,8 +324,12 @@ impl ReceiptsNode {
     pub fn open(capacity: u64) -> Result<Self> {
         let machine = DisklessMachine::default();
         let seen_capacity = usize::try_from(capacity)?.try_into()?;
-        let config = ReceiptsConfig { seen_capacity, ..ReceiptsConfig::DEFAULT };
-        Ok(Self { receipts: Receipts::new(&machine.host(), Arc::new(IdleDevice), config), machine, capacity })
+        // With this limit, a message is refused if the previous bursts were not answered and handled.
+        let max_backlog = BURST_MESSAGES as usize + ReceiptsConfig::DEFAULT.deferred_capacity;
+        let config = ReceiptsConfig { seen_capacity, max_backlog, ..ReceiptsConfig::DEFAULT };
+        let start = |config| Receipts::new(&machine.host(), Arc::new(IdleDevice), config);
+        let busy = start(ReceiptsConfig { max_backlog: 0, ..config });
+        Ok(Self { receipts: start(config), busy, machine, capacity })
     }
 }
 
@@ -341,12 +347,7 @@ impl Subject for ReceiptsNode {
 
     fn receive(&mut self, burst: Vec<Self::Message>) -> Result<()> {
         for (from, frame) in burst {
-            // With this limit, a message is refused if the previous burst was not answered and handled.
-            let received = self.receipts.receive_within(
-                BURST_MESSAGES as usize,
-                receipts::Sender::Bound(from),
-                &frame,
-            )?;
+            let received = self.receipts.receive(receipts::Sender::Bound(from), &frame)?;
             if received != receipts::Received::Recorded {
                 return Err("a new message was not recorded".into());
             }
@@ -357,7 +358,7 @@ impl Subject for ReceiptsNode {
 
     /// The engine does not report the size of its table, which has an entry for each recent message.
     fn entries(&self) -> u64 {
-        self.receipts.traffic().recorded.min(self.capacity)
+        self.receipts.counters().recorded.min(self.capacity)
     }
 }
 

@@ -11,7 +11,7 @@ use futures_util::future::ready;
 use groundhog_engine::guard::{self, envelope::Envelope};
 use groundhog_engine::host::Machine;
 use groundhog_engine::identity::delegation::Signer;
-use groundhog_engine::receipts::{self, Jitter, Kind, SendError, Sender};
+use groundhog_engine::receipts::{self, Jitter, Kind, Receipts, SendError, Sender};
 use groundhog_engine::registry::{self, Certificate};
 use groundhog_engine::streams::chunks::Chunk;
 use groundhog_engine::streams::key::Class;
@@ -212,11 +212,12 @@ impl ReceiptsNode {
         let unproven = Self::frame(visitor, Kind::Ordinary);
         let unsolicited = receipts::frame::Frame::Receipt { id, attempt: 1 }.encode();
         Box::new(move || {
-            let refuses = |max_backlog, frame: &Bytes| {
-                self.receipts.receive_within(max_backlog, Sender::Claimed(peer), frame).is_err()
-            };
-            Ok(refuses(0, &unproven)
-                && [unproven, unsolicited, Bytes::new()].iter().all(|frame| refuses(usize::MAX, frame)))
+            let refuses =
+                |receipts: &Receipts, frame| receipts.receive(Sender::Claimed(peer), frame).is_err();
+            Ok(refuses(&self.busy, &unproven)
+                && [&unproven, &unsolicited, &Bytes::new()]
+                    .iter()
+                    .all(|frame| refuses(&self.receipts, frame)))
         })
     }
 
@@ -238,7 +239,7 @@ impl ReceiptsNode {
         let frames = [Kind::Opening, Kind::Ordinary, Kind::Ordinary].map(|kind| Self::frame(visitor, kind));
         Box::new(move || {
             let given_up = self.receipts.counters().given_up;
-            let is_taken = frames.map(|frame| self.receipts.receive_within(usize::MAX, from, &frame).is_ok());
+            let is_taken = frames.map(|frame| self.receipts.receive(from, &frame).is_ok());
             self.machine.pass(Duration::ZERO);
             Ok(is_taken == [false, true, true] && self.receipts.counters().given_up > given_up)
         })

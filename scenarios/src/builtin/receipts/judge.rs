@@ -10,12 +10,10 @@ use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{
-    self, Attempt, Cause, Device, Handled, Jitter, Kind, Message, MessageId, ReceiptsConfig, Received,
-    SendError, Sender,
+    self, Attempt, Cause, Device, GaveUp, Handled, Jitter, Kind, Message, MessageId, NoPlace, ReceiptsConfig,
+    Received, SendError, Sender,
 };
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -68,7 +66,9 @@ impl Judge for Receipts {
     fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
         let host = machine.host();
         let device = RecordingDevice::default();
-        let engine = receipts::Receipts::new(&host, Arc::new(device.clone()), *config);
+        // A log does not show when handlers end, so the backlog has no limit.
+        let config = ReceiptsConfig { max_backlog: usize::MAX, ..*config };
+        let engine = receipts::Receipts::new(&host, Arc::new(device.clone()), config);
         ready(Ok(Self { engine, host, recipients: BTreeMap::new(), device })).boxed()
     }
 
@@ -96,8 +96,7 @@ impl Judge for Receipts {
 impl Receipts {
     /// Delivers a frame from the authenticated sender `from`.
     fn receive(&self, from: Did, frame: &Frame) -> Answer {
-        // No limit applies to the messages that wait for their receipt or handler.
-        match self.engine.receive_within(usize::MAX, Sender::Bound(from), &frame.encode()) {
+        match self.engine.receive(Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
             Ok(Received::Duplicate) => Answer::new("duplicate"),
             Ok(Received::Acknowledged) => Answer::new("acknowledged"),

@@ -9,13 +9,13 @@ mod streams;
 pub use streams::store_totals;
 
 use crate::runner::node_state::{History, Inspector, Look};
-use groundhog_engine::streams::events::{CustodyStall, Decision, EngineEvent};
+use groundhog_engine::internal::streams::events::{CustodyStall, Decision, EngineEvent};
 use groundhog_engine::streams::window::VerdictKind;
-use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::protections::streams::event::transaction::{MailGone, MailStep};
+use groundhog_sim::internal::protections::streams::event::{Event, Observed, Report};
+use groundhog_sim::internal::run::Memory;
 use groundhog_sim::program::NodeEvent;
-use groundhog_sim::protections::streams::event::transaction::{MailGone, MailStep};
-use groundhog_sim::protections::streams::event::{Event, Observed, Report};
-use groundhog_sim::run::Memory;
 use groundhog_sim::units::NodeId;
 use page::Page;
 

@@ -5,9 +5,10 @@ use crate::process::print::text::{width, wrapped};
 use crate::runner::node_state::Look;
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::{MonotonicNs, WallMs};
-use groundhog_reports::{count, hex, table};
-use groundhog_sim::accounts::account;
-use groundhog_sim::run::Memory;
+use groundhog_reports::internal::{hex, table};
+use groundhog_sim::internal::accounts::account;
+use groundhog_sim::internal::run::Memory;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeMap;
 

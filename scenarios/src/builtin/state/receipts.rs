@@ -3,9 +3,9 @@
 use super::page::{Page, number, share};
 use crate::runner::node_state::Look;
 use groundhog_engine::identity::Did;
+use groundhog_engine::internal::receipts::snapshot::{Snapshot, Wait};
 use groundhog_engine::receipts::Attempt;
-use groundhog_engine::receipts::snapshot::{Snapshot, Wait};
-use groundhog_reports::counted;
+use groundhog_sim::internal::words::counted;
 use std::cmp::Reverse;
 
 pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {

@@ -3,18 +3,18 @@
 
 use crate::error::Result;
 use crate::process::print::text;
-use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::inspect::{Cleared, StoreContents, clear, read_contents};
-use groundhog_engine::store::journal::{self, JournalContents};
-use groundhog_engine::store::name::{
+use groundhog_engine::internal::guard::record::journal_schema;
+use groundhog_engine::internal::store::WATERMARK_PREFIX;
+use groundhog_engine::internal::store::inspect::{Cleared, StoreContents, clear, read_contents};
+use groundhog_engine::internal::store::journal::{self, JournalContents};
+use groundhog_engine::internal::store::name::{
     EXCESS_NOTE, EXCESS_NOTE_TEMPORARY, FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY,
 };
-use groundhog_engine::store::{OpenError, WATERMARK_PREFIX};
-use groundhog_engine::streams::inspect::{Inspection, inspect};
+use groundhog_engine::internal::streams::inspect::{Inspection, inspect};
+use groundhog_engine::{RecordName, StoreOpenError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -130,7 +130,7 @@ pub fn clear_record(path: &Path, name: RecordName) -> Result<Cleared> {
 fn with_host<T>(
     path: &Path,
     open_machine: fn(&Path) -> Result<Arc<NativeMachine>, NativeError>,
-    work: impl AsyncFnOnce(Host) -> Result<T, OpenError>,
+    work: impl AsyncFnOnce(Host) -> Result<T, StoreOpenError>,
 ) -> Result<T> {
     // Tokio's I/O driver is not needed, and panics if it runs out of file descriptors.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
@@ -138,8 +138,8 @@ fn with_host<T>(
     let result = runtime.block_on(async { Ok::<_, NativeError>(work(open_machine(path)?.host()).await) })?;
     result.map_err(|error| {
         let problem = match error {
-            OpenError::Locked { .. } => " is locked by a running node; stop it first".to_owned(),
-            OpenError::Disk(DiskError {
+            StoreOpenError::Locked { .. } => " is locked by a running node; stop it first".to_owned(),
+            StoreOpenError::Disk(DiskError {
                 kind: kind @ (DiskErrorKind::PermissionDenied | DiskErrorKind::ReadOnly),
                 operation: "lock directory" | "remove" | "create",
                 ..

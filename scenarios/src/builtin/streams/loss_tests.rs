@@ -3,8 +3,9 @@
 use crate::input::scenario_file;
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::figures::Shape;
+use groundhog_sim::internal::plan::Dice;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Dice, generate};
+use groundhog_sim::plan::generate;
 use groundhog_sim::run::{RunOptions, run, run_recorded};
 use std::collections::BTreeMap;
 

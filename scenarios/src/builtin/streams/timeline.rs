@@ -1,11 +1,11 @@
 //! Captions for the events of streams in a sequence diagram.
 
-use groundhog_engine::streams::events::{Decision, EngineEvent};
-use groundhog_reports::Mark;
-use groundhog_reports::timeline::{Caption, Message, SequenceNumbers, spaced};
-use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::protections::streams::event::transaction::{Answer, Transaction};
-use groundhog_sim::protections::streams::event::{Event, Observed, Report};
+use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
+use groundhog_reports::internal::Mark;
+use groundhog_reports::internal::timeline::{Caption, Message, SequenceNumbers, spaced};
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::protections::streams::event::transaction::{Answer, Transaction};
+use groundhog_sim::internal::protections::streams::event::{Event, Observed, Report};
 use groundhog_sim::units::NodeId;
 
 /// The copy number of an original message, as opposed to a duplicate or a replay.
@@ -102,7 +102,7 @@ mod tests {
     use crate::input::targets;
     use crate::runner::simulate::{RunSettings, gather_with_logs};
     use crate::runner::timeline::diagram;
-    use groundhog_reports::timeline::{Until, picture};
+    use groundhog_reports::internal::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
 

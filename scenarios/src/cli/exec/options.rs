@@ -3,7 +3,7 @@
 use crate::error::Result;
 use crate::input::durations::parse_real_time;
 use clap::Args;
-use groundhog_sim::external::ExternalProgram;
+use groundhog_sim::internal::external::ExternalProgram;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;

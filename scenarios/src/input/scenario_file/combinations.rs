@@ -1,10 +1,9 @@
 //! The rules that span several keys of a scenario. They apply once every key has been read.
 
 use super::reader::{Reader, ScenarioError, Setting};
-use groundhog_sim::plan::keys::program::LOAD;
-use groundhog_sim::plan::keys::{LINKS, sends_messages, too_many_bursts};
-use groundhog_sim::plan::script::Script;
-use groundhog_sim::plan::traffic;
+use groundhog_sim::internal::plan::keys::program::LOAD;
+use groundhog_sim::internal::plan::keys::{LINKS, too_many_bursts};
+use groundhog_sim::internal::plan::traffic;
 use groundhog_sim::plan::{Key, Scenario};
 
 /// Checks the rules that involve several keys.
@@ -34,9 +33,7 @@ pub(super) fn check_combinations(
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
         reject_if_set(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
     }
-    if !Script::of(scenario).has_sends()
-        && !keys.iter().any(|key| max_value(key.path) > 0 && sends_messages(key.path))
-    {
+    if !scenario.script.has_sends() && !keys.iter().any(|key| max_value(key.path) > 0 && key.sends) {
         let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
         reject_if_set(LOAD.bursts.path, message.to_owned())?;
     }

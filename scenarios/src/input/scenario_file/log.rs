@@ -5,12 +5,15 @@ use super::values::string;
 use super::{ScenarioError, Setting};
 use crate::input::steady_state::Lengths;
 use crate::input::traffic_log::{self, Columns, Period, TimeFormat};
-use groundhog_reports::{count, counted, simulated};
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::traffic::log::{Log, MAX_SENDERS, scaled};
-use groundhog_sim::plan::traffic::{MAX_MESSAGES, has_traffic_section};
-use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
+use groundhog_reports::internal::simulated;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::traffic::log::{Log, MAX_SENDERS, scaled};
+use groundhog_sim::internal::plan::traffic::{MAX_MESSAGES, has_traffic_section};
+use groundhog_sim::internal::words::{count, counted};
+use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
+use std::sync::Arc;
 
 pub(super) fn apply(
     reader: &Reader<'_>,
@@ -65,7 +68,9 @@ pub(super) fn apply(
     if is_set(&TRAFFIC.log) && !is_set(&TRAFFIC.warmup_ms) {
         scenario.draws.remove(TRAFFIC.warmup_ms.path);
     }
-    log.store(scenario);
+    scenario.log = Some(Arc::clone(&log));
+    // Other keys have an effect only if this one is not zero.
+    fix(scenario, &TRAFFIC.log, 1);
     set_load(scenario, &log).map_err(|message| error(&TRAFFIC.log, message))
 }
 

@@ -19,11 +19,12 @@ pub use reader::{ScenarioError, Setting};
 
 use crate::process::registration::documented_protections;
 use combinations::{check_combinations, replace_traffic_amount};
-use groundhog_reports::threshold_names;
-use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Notation, Scenario, series};
+use groundhog_reports::internal::threshold_names;
+use groundhog_sim::internal::plan::{Notation, series};
+use groundhog_sim::internal::quantity::Unit;
+use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;
-use groundhog_sim::quantity::Unit;
 use question::FileRequirements;
 use reader::{Reader, Value, ValueError};
 use std::ops::RangeInclusive;
@@ -208,6 +209,8 @@ fn read_top_level(
     let default_disk = if protection.is_external() { DiskProfile::Ordered } else { DiskProfile::Strict };
     let disk = |value: &Value<'_>| choice(value, |value| keyword(value, &DISK));
     Ok(Scenario {
+        script: Default::default(),
+        log: None,
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),
         nodes: nodes as u32,
@@ -230,7 +233,7 @@ fn read_section_keys(
     keys: &[&'static Key],
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
-    for key in keys.iter().filter(|key| key.notation() != Notation::Text) {
+    for key in keys.iter().filter(|key| key.notation != Notation::Text) {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
             scenario.draws.insert(key.path, draw);
         }

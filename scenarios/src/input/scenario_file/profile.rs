@@ -4,8 +4,8 @@ use super::reader::Reader;
 use super::values::{distribution, integer_in, string};
 use super::{FORMAT, ScenarioError, Setting};
 use crate::words::spelling::nearest;
-use groundhog_reports::input;
-use groundhog_sim::plan::keys::MachineKeys;
+use groundhog_reports::internal::input;
+use groundhog_sim::internal::plan::keys::MachineKeys;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
 

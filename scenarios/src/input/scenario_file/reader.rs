@@ -3,9 +3,8 @@
 //! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. Each [`Setting`]
 //! adds another assignment. The caller then reads each key with a function that converts its value.
 
-use crate::compat;
 use crate::words::spelling::nearest;
-use groundhog_sim::plan::script;
+use groundhog_sim::internal::plan::script;
 use groundhog_sim::protections;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -86,7 +85,7 @@ impl<'a> Reader<'a> {
 
     /// Adds one assignment for each key of a section, or a single one for any other entry of the file.
     fn add_top_level_entry(&mut self, name: &str, offset: usize, value: Value<'a>) -> Result<()> {
-        let name = compat::scenario_key(name, self.sections());
+        let name = current_key(name, self.sections());
         let is_section = self.sections().any(|section| section == name);
         let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };
         if !is_section {
@@ -133,7 +132,7 @@ impl<'a> Reader<'a> {
             let word = || Spanned::new(0..text.len(), DeValue::String(text.into()));
             let value = DeValue::parse(text).unwrap_or_else(|_| word());
             Assignment {
-                key: compat::scenario_key(key, sections.iter().copied()),
+                key: current_key(key, sections.iter().copied()),
                 key_offset: 0,
                 value,
                 is_setting: true,
@@ -234,4 +233,17 @@ impl<'a> Reader<'a> {
 /// The end of an error message that suggests the `nearest` name, if there is one.
 pub fn suggestion(nearest: Option<&str>) -> String {
     nearest.map_or_else(String::new, |near| format!("; the nearest is `{near}`"))
+}
+
+/// The old and the new name of each renamed section of a scenario.
+const RENAMED_SECTIONS: [(&str, &str); 2] = [("engines", "config"), ("limits", "deviations")];
+
+/// The current spelling of a scenario key or section. A third-party protection may define a section with an
+/// old name, so nothing in `known_sections` is renamed.
+fn current_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a str>) -> String {
+    let (section, rest) = key.split_at(key.find('.').unwrap_or(key.len()));
+    match RENAMED_SECTIONS.iter().find(|(old, _)| *old == section) {
+        Some((_, new)) if !known_sections.any(|known| known == section) => format!("{new}{rest}"),
+        _ => key.to_owned(),
+    }
 }

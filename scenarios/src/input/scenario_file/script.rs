@@ -4,10 +4,10 @@ use super::reader::{Assignment, Reader, ScenarioError, Value, ValueError, ValueR
 use super::values::{choice, distribution, invalid, keyword, numeric_text};
 use crate::input::entries;
 use crate::words::spelling::nearest;
-use groundhog_reports::count;
-use groundhog_sim::plan::script::{
+use groundhog_sim::internal::plan::script::{
     self, EntryKind, Field, FieldType, KIND_FIELD, NodeChoice, NodeName, SECTION, Script, ScriptEntry,
 };
+use groundhog_sim::internal::words::count;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use groundhog_sim::protection::Protected;
 use toml::de::DeValue;
@@ -15,7 +15,7 @@ use toml::de::DeValue;
 type Result<T> = std::result::Result<T, ScenarioError>;
 
 /// The bounds of a range of nodes.
-const NODE_NUMBER: Key = Key { path: "node", about: "", range: 0..=u16::MAX as i64, default: 0, kind: None };
+const NODE_NUMBER: Key = Key::new("node", "", 0..=u16::MAX as i64, 0, None);
 
 /// The most nodes that the entries of a script may list together. A plan has no room for the faults of more.
 const MAX_LISTED_NODES: usize = 1_000_000;

@@ -4,8 +4,8 @@
 
 use super::{Setting, read};
 use crate::input::catalogue::CATALOGUE;
-use groundhog_sim::plan::Notation;
-use groundhog_sim::plan::keys::TIME;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::plan::keys::TIME;
 use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protections::all;
 use std::ops::Range;
@@ -123,10 +123,10 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
 fn every_value_can_be_a_distribution_that_a_setting_gives() {
     let keys =
         all().iter().flat_map(|protection| protection.vocabulary().keys().map(|key| (protection.id(), key)));
-    for (protection, key) in keys.filter(|(_, key)| key.notation() != Notation::Text) {
+    for (protection, key) in keys.filter(|(_, key)| key.notation != Notation::Text) {
         let text = format!("{MINIMAL_SCENARIO}protection = \"{protection}\"\n");
         // A key whose values are words or dates needs them in quotes.
-        let as_toml = |value| match key.notation() {
+        let as_toml = |value| match key.notation {
             Notation::Words(_) | Notation::Date => format!("{:?}", key.format(value)),
             _ => key.format(value),
         };
@@ -238,7 +238,8 @@ fn assert_valid_plans(step: usize) {
         }
         let mut settings = vec![setting("nodes", "1000")];
         // This selects the large scenarios whose load comes from bursts instead of `[traffic]`.
-        if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::plan::traffic::is_used(&scenario) {
+        if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::internal::plan::traffic::is_used(&scenario)
+        {
             // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of
             // action.
             settings.push(setting("load.bursts", "1000"));
@@ -257,7 +258,8 @@ fn assert_valid_plans(step: usize) {
 fn last_send_us(plan: &Plan) -> u64 {
     // The time from the first repeat to the last, in the unit of the interval field.
     let repeats_span = |entry: &Entry, count_field, interval_field| {
-        entry.number(count_field).saturating_sub(1) * entry.number(interval_field)
+        let number = |field| entry.fields().get(field).map_or(0, |value| value.as_u64().unwrap());
+        number(count_field).saturating_sub(1) * number(interval_field)
     };
     let ends = plan.actions.iter().map(|action| {
         action.at_us

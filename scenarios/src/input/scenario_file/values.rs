@@ -5,8 +5,9 @@
 
 use super::reader::{Value, ValueError, ValueResult, suggestion};
 use crate::words::spelling::nearest;
-use groundhog_sim::plan::{Draw, Key, Notation};
-use groundhog_sim::quantity::{QuantityError, Unit};
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::quantity::{QuantityError, Unit};
+use groundhog_sim::plan::{Draw, Key};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};
 
@@ -117,7 +118,7 @@ fn date(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
 
 /// Reads a single value in the key's notation.
 fn scalar(value: &Value<'_>, key: &Key, alternatives: &str) -> ValueResult<i64> {
-    match key.notation() {
+    match key.notation {
         Notation::Decimal => decimal(value, key),
         Notation::Date => date(value, key),
         // Pair each word with its index, which is its stored value.

@@ -1,12 +1,11 @@
 //! Resolves a name on the command line to built-in scenarios or to a file.
 
 use super::{Source, Target};
-use crate::compat;
 use crate::input::arguments::unknown_name_error;
 use crate::input::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::input::scenario_file::{self, Setting};
 use crate::process::print::text;
-use groundhog_reports::input::{has_extension, read_text};
+use groundhog_reports::internal::input::{has_extension, read_text};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections;
 use std::path::Path;
@@ -73,8 +72,8 @@ pub fn scenario_target(name: &str, file: &str, text: &str, settings: &[Setting])
 
 /// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.
 fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
-    let mut plan = compat::side_files::parse_plan(Path::new(name), text)?;
-    plan.mark_as_fixed();
+    let mut plan = crate::input::plan_file::parse_plan(Path::new(name), text)?;
+    plan.is_fixed = true;
     for warning in plan.ignored_triggers() {
         text::err(format_args!("warning: {name}: {warning}\n"));
     }
@@ -90,7 +89,7 @@ fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, S
 /// that way, this reads it from its new place and prints a note.
 pub fn read_current_or_archived(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
-        let moved = groundhog_reports::moved(path).ok_or(error)?;
+        let moved = groundhog_reports::internal::moved(path).ok_or(error)?;
         text::err(format_args!(
             "note: {} was moved by a later run; using {}\n",
             path.display(),

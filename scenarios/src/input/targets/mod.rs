@@ -10,8 +10,7 @@ pub use seeds::reordered;
 use crate::input::scenario_file::question::FileRequirements;
 use crate::input::small_limits;
 use crate::requirements::scope::ScopedMetric;
-use groundhog_sim::metrics::ConfirmedKinds;
-use groundhog_sim::plan::script::Script;
+use groundhog_sim::internal::metrics::ConfirmedKinds;
 use groundhog_sim::plan::{Plan, Scenario};
 use groundhog_sim::protection::Protected;
 use std::collections::BTreeMap;
@@ -90,7 +89,7 @@ impl Target {
 
     pub fn has_script(&self) -> bool {
         match &self.source {
-            Source::Scenario(scenario) => !Script::of(scenario).is_empty(),
+            Source::Scenario(scenario) => !scenario.script.is_empty(),
             Source::Plan(plan) => plan.has_script(),
         }
     }

@@ -3,8 +3,9 @@
 use super::Target;
 use crate::process::print::text;
 use crate::requirements::requirement::Requirement;
-use groundhog_reports::one_line;
-use groundhog_sim::plan::{Dice, Plan};
+use groundhog_reports::internal::one_line;
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::plan::Plan;
 
 /// Swarm testing would otherwise leave hardly a seed of a nightly run as its scenario describes it.
 const PLAIN_ONE_IN: u64 = 4;

@@ -4,9 +4,10 @@ use super::{Source, Target};
 use crate::input::small_limits;
 use crate::requirements::requirement::Requirement;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::plan::generator::generate_checked;
-use groundhog_sim::plan::keys::TIME;
-use groundhog_sim::plan::{Crypto, Dice, Key, Plan, PlanError, Scenario, generate, generate_swarm};
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::internal::plan::generator::generate_checked;
+use groundhog_sim::internal::plan::keys::TIME;
+use groundhog_sim::plan::{Crypto, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use std::borrow::Cow;
 
 /// Each `repetition` but 0 gives the plan another task order, and other jitter of disks and links.

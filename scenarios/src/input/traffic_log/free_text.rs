@@ -7,7 +7,7 @@ use super::servers::{Server, without_port};
 use super::time_format::TimeFormat;
 use super::times::{self, Form};
 use crate::input::logs::spellings;
-use groundhog_reports::first_of;
+use groundhog_reports::internal::first_of;
 use jiff::fmt::strtime::BrokenDownTime;
 use regex_lite::{Regex, escape};
 use std::collections::BTreeMap;

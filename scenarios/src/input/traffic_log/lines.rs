@@ -1,7 +1,7 @@
 //! Reads a traffic log line by line, because the text of a day's requests may not fit into memory.
 
-use groundhog_reports::count;
-use groundhog_sim::plan::traffic::MAX_MESSAGES;
+use groundhog_sim::internal::plan::traffic::MAX_MESSAGES;
+use groundhog_sim::internal::words::count;
 use std::collections::VecDeque;
 use std::io::{BufRead, Read};
 

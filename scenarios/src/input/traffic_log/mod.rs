@@ -25,9 +25,9 @@ pub use period::Period;
 pub use time_format::TimeFormat;
 
 use crate::process::print::text;
-use groundhog_reports::{input, one_line};
+use groundhog_reports::internal::{input, one_line};
+use groundhog_sim::internal::plan::traffic::log::Log;
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::plan::traffic::log::Log;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -71,9 +71,9 @@ pub fn load(path: &Path, columns: &Columns, period: &Period) -> Result<Arc<Log>,
 
 /// Why the scenario's log may differ from the real load, in sentences to append to an answer. Each follows a space.
 pub fn doubts(scenario: &Scenario) -> String {
-    let Some(log) = Log::of(scenario) else { return String::new() };
+    let Some(log) = scenario.log.as_ref() else { return String::new() };
     let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
-    let found = loaded.iter().find(|(_, reading)| Arc::ptr_eq(&reading.log, &log));
+    let found = loaded.iter().find(|(_, reading)| Arc::ptr_eq(&reading.log, log));
     found.map(|(_, reading)| reading.doubts.clone()).unwrap_or_default()
 }
 

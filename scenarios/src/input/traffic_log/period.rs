@@ -3,7 +3,8 @@
 use super::arrivals::TimedRow;
 use super::remarks::{MAX_LISTED, quoted};
 use super::times::{self, Form, HOUR_US, SECOND_US};
-use groundhog_reports::{counted, first_of};
+use groundhog_reports::internal::first_of;
+use groundhog_sim::internal::words::counted;
 use std::ops::Range;
 
 /// One row in this many, at each end of a log, can have a stray time.

@@ -1,8 +1,9 @@
 //! What the reader of a traffic log has left out, changed or found doubtful.
 
 use super::times::SECOND_US;
-use groundhog_reports::{count, counted, first_of};
-use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_reports::internal::first_of;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::words::{count, counted};
 use std::ops::RangeInclusive;
 
 pub const MAX_LISTED: usize = 5;

@@ -4,7 +4,6 @@
 //! `--with`, it also reruns the first differing seed in both versions to find the first differing event.
 //! Given only a plan, it compares the messages that both versions deliver, as a nightly run does.
 
-use crate::compat::plan_for_version;
 use crate::error::Result;
 use crate::input::targets;
 use crate::process::invocation::{command, current_command_line};
@@ -13,12 +12,12 @@ use crate::runner::campaign::check::{self, OlderBuild};
 use crate::runner::campaign::monitor::Limits;
 use crate::runner::deliveries::{self, Finding};
 use crate::runner::exit::{claim_folder, exit_at_limits, is_within, print_failures, with_verdict};
+use crate::runner::older_build::plan_for_version;
 use crate::runner::simulate::{RunSettings, simulate};
 use clap::Args;
-use groundhog_reports::{
-    Comparison, Exit, Failure, Measured, Side, compare, counted, exit, labelled, measured, one_line,
-    write_comparison,
-};
+use groundhog_reports::internal::{Side, labelled, one_line, write_comparison};
+use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, exit, measured};
+use groundhog_sim::internal::words::counted;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::process::Command;

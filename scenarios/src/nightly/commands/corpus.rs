@@ -1,8 +1,7 @@
 //! `groundhog corpus`: runs, lists and adds regression cases.
 
 use crate::error::Result;
-use crate::input::arguments::parse_invariant;
-use crate::input::arguments::unknown_name_error_in;
+use crate::input::arguments::{parse_invariant, unknown_name_error_in};
 use crate::input::targets;
 use crate::process::external::{self, with_program};
 use crate::process::invocation::{command, current_command_line};
@@ -15,8 +14,10 @@ use crate::runner::options::{Folders, Jobs};
 use crate::runner::simulate::{self, RunSettings};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use groundhog_reports::{Exit, count, counted, file_stem, labelled};
-use groundhog_sim::explore::SCHEDULE_SEEDS;
+use groundhog_reports::Exit;
+use groundhog_reports::internal::{file_stem, labelled};
+use groundhog_sim::internal::explore::SCHEDULE_SEEDS;
+use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::plan::{Plan, Regression};
 use std::collections::BTreeSet;
 use std::path::PathBuf;

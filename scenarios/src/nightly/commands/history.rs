@@ -8,10 +8,12 @@ use crate::process::print::text;
 use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
 use clap::Args;
-use groundhog_reports::history::{
+use groundhog_reports::Exit;
+use groundhog_reports::internal::history::{
     FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words, metric_label,
 };
-use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
+use groundhog_reports::internal::{labelled, simulated, table};
+use groundhog_sim::internal::words::{count, counted};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -90,7 +92,7 @@ fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str)
     // Nothing failed under this name. That is an answer for a known invariant, and an error otherwise.
     let others = match Vec::from_iter(failure_names(runs)).join(", ") {
         names if names.is_empty() => names,
-        names => format!(" The recorded failures are: {}.", groundhog_reports::one_line(&names)),
+        names => format!(" The recorded failures are: {}.", groundhog_reports::internal::one_line(&names)),
     };
     if crate::input::arguments::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`.{others}").into());

@@ -14,7 +14,8 @@ use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::{Exit, Failure, counted, exit};
+use groundhog_reports::{Exit, Failure, exit};
+use groundhog_sim::internal::words::counted;
 use groundhog_sim::protections;
 use std::sync::Mutex;
 

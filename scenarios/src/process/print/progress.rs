@@ -1,6 +1,7 @@
 //! Shows a progress bar on a terminal, or else logs one line per minute.
 
-use groundhog_reports::{count, duration};
+use groundhog_reports::internal::duration;
+use groundhog_sim::internal::words::count;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use std::io::Write;
 use std::ops::Range;

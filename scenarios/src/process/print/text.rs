@@ -1,12 +1,12 @@
 //! Writes to standard output and standard error, and detects width and colour support.
 
-pub use groundhog_reports::{first_of, wrapped};
+pub use groundhog_reports::internal::{first_of, wrapped};
 
 use super::escape::escape;
 use crate::process::external::for_terminal;
 use clap::ValueEnum;
 use groundhog_reports::Exit;
-use groundhog_sim::untested::{self, Untested};
+use groundhog_sim::internal::untested::{self, Untested};
 use serde::Serialize;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};

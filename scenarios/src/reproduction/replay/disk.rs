@@ -5,9 +5,9 @@ use crate::error::Result;
 use crate::process::invocation::command;
 use crate::runner::exit::print_answer;
 use groundhog_reports::Exit;
-use groundhog_sim::external::{ExternalProgram, write_disk};
+use groundhog_sim::internal::external::{ExternalProgram, write_disk};
+use groundhog_sim::internal::world::DATA_DIRECTORY;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::world::DATA_DIRECTORY;
 use std::fs;
 use std::path::Path;
 

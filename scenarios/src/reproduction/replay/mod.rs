@@ -22,7 +22,6 @@ use crate::process::invocation::{command, passed_options};
 use crate::process::print::text::{self, wrapped};
 use crate::reproduction::run::failures_of_run;
 use crate::runner::campaign::monitor::mebibytes_parser;
-use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_with_diagram};
 use crate::runner::explanation::{Explanation, mechanism};
 use crate::runner::options::Polls;
@@ -30,15 +29,17 @@ use crate::runner::recording::{Explanations, gather_and_explain};
 use crate::runner::results::causes::Cause;
 use crate::runner::results::failures::add_other_violations;
 use crate::runner::simulate::{self, RunSettings};
-use crate::runner::timeline;
+use crate::runner::{diagnosis, timeline};
 use clap::Args;
 use filter::{Filter, Traffic};
-use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
-use groundhog_reports::{Exit, Failure, SequenceDiagram, adjustment_lines, count, counted, hex};
-use groundhog_sim::ledger::observer::Line;
+use groundhog_reports::internal::timeline::{Diagram, MessageNames, Until, picture};
+use groundhog_reports::internal::{SequenceDiagram, adjustment_lines, hex};
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::quantity::Unit;
+use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::quantity::Unit;
 use pattern::StreamPattern;
 use printer::Printer;
 
@@ -356,7 +357,7 @@ fn final_json_line(plan: &Plan, outcome: &Outcome) -> String {
         "events": outcome.events,
         "fingerprint": hex(&outcome.fingerprint),
         "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
-        "cut": outcome.cut.as_ref().map(groundhog_reports::cut_id),
+        "cut": outcome.cut.as_ref().map(groundhog_reports::internal::cut_id),
     });
     let missed_entries = plan.missed_entries(outcome);
     if !missed_entries.is_empty() {

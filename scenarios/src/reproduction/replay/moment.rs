@@ -9,9 +9,10 @@ use crate::runner::node_state::{self, History};
 use crate::runner::simulate::{RunSettings, gather_with_logs};
 use clap::{ArgGroup, Args};
 use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::run::DiskCopy;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{DiskCopy, RunOptions, run_copying_disk};
+use groundhog_sim::run::{RunOptions, run_copying_disk};
 use groundhog_sim::units::{NodeId, SimTime};
 use std::path::PathBuf;
 

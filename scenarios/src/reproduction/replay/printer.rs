@@ -6,8 +6,8 @@
 use super::filter::{Filter, stream_name};
 use crate::process::print::escape::escape;
 use crate::process::print::text;
-use groundhog_reports::timeline::{MessageNames, Until, event_line, violation_lines};
-use groundhog_sim::ledger::observer::Line;
+use groundhog_reports::internal::timeline::{MessageNames, Until, event_line, violation_lines};
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
@@ -122,7 +122,10 @@ impl Printer {
         let hidden_events = index.saturating_sub(self.next_index);
         let min_gap = if self.filter.passes_all() { 1 } else { MIN_REPORTED_GAP };
         if !self.json && hidden_events >= min_gap {
-            self.write(&format!("... {} not shown\n", groundhog_reports::counted(hidden_events, "event")));
+            self.write(&format!(
+                "... {} not shown\n",
+                groundhog_sim::internal::words::counted(hidden_events, "event")
+            ));
         }
     }
 

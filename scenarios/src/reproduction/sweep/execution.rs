@@ -2,17 +2,16 @@
 
 use super::journal::{Part, append_part, open_journal};
 use super::{Sweep, SweepState};
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
 use crate::runner::campaign::pool;
 use crate::runner::simulate::{RunSettings, simulate};
-use groundhog_reports::count;
-use groundhog_sim::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
-use groundhog_sim::explore::sweep::{self, Job, JobResult, Runner, Survey, Tally};
+use groundhog_sim::internal::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
+use groundhog_sim::internal::explore::sweep::{self, Job, JobResult, Runner, Survey, Tally};
+use groundhog_sim::internal::untested::Tested;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::run::{RunError, RunOptions};
 use groundhog_sim::units::{NodeId, SimTime};
-use groundhog_sim::untested::Tested;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;

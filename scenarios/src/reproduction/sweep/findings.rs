@@ -14,11 +14,12 @@ use crate::runner::results::failures::{ShrinkResult, add_other_violations};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
 use crate::runner::simulate::{RunSettings, simulate};
-use groundhog_reports::{Exit, Failure, counted, write_files};
-use groundhog_sim::explore::sweep::history::{Example, Findings};
+use groundhog_reports::internal::write_files;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::explore::sweep::history::{Example, Findings};
+use groundhog_sim::internal::words::counted;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::protections;
 
 /// The maximum number of findings that one sweep shrinks.
 const MAX_SHRUNK: usize = 5;
@@ -76,7 +77,9 @@ impl Sweep<'_> {
     /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
     fn findings<'a>(&self, state: &'a SweepState, problems: &'a Findings) -> Vec<Finding<'a>> {
         let mut locations = Vec::new();
-        for invariant in protections::invariants().iter().map(|invariant| invariant.id) {
+        for invariant in
+            groundhog_sim::internal::protections::invariants().iter().map(|invariant| invariant.id)
+        {
             let without_crash = state.survey.broken.iter().find(|violation| violation.invariant == invariant);
             if let Some(violation) = without_crash {
                 locations.push((invariant, Location::Plan(violation)));

@@ -4,10 +4,10 @@
 
 use super::Arguments;
 use crate::process::external;
-use groundhog_sim::explore::sweep::{Settings, Tally};
+use groundhog_sim::internal::explore::sweep::{Settings, Tally};
+use groundhog_sim::internal::untested::Tested;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::NodeId;
-use groundhog_sim::untested::Tested;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File, OpenOptions};
@@ -45,7 +45,7 @@ pub fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> 
         hash.update(format!("{length} {}", since_epoch.as_nanos()));
     }
     hash.update(env!("CARGO_PKG_VERSION"));
-    format!("sweep-{}.journal", groundhog_reports::hex(&hash.finalize()[..8]))
+    format!("sweep-{}.journal", groundhog_reports::internal::hex(&hash.finalize()[..8]))
 }
 
 /// Opens or creates a journal, and returns the finished parts. A torn last line is removed.

@@ -9,10 +9,11 @@ use crate::process::print::text;
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_with_statistics};
-use groundhog_reports::{Exit, Failure, count, counted, exit};
-use groundhog_sim::explore::sweep::SweepError;
-use groundhog_sim::explore::sweep::history::Example;
-use groundhog_sim::untested::Caller;
+use groundhog_reports::{Exit, Failure, exit};
+use groundhog_sim::internal::explore::sweep::SweepError;
+use groundhog_sim::internal::explore::sweep::history::Example;
+use groundhog_sim::internal::untested::Caller;
+use groundhog_sim::internal::words::{count, counted};
 
 impl Sweep<'_> {
     /// Writes the failing plans, prints the result and returns the verdict. `reason` is set if the sweep was
@@ -31,7 +32,7 @@ impl Sweep<'_> {
         }
         write_errors.append_to(&mut failures);
         let exit = exit(&failures);
-        let caller = if self.plan.is_fixed() { Caller::SweepOfPlan } else { Caller::Sweep };
+        let caller = if self.plan.is_fixed { Caller::SweepOfPlan } else { Caller::Sweep };
         // A passing sweep lists the attacks and faults that none of its runs exercised.
         let untested = if exit == Exit::Passed { state.tested.untested(caller) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {

@@ -3,8 +3,10 @@
 use super::{Sweep, SweepState};
 use crate::process::invocation::elapsed;
 use crate::process::print::text;
-use groundhog_reports::{Exit, Failure, adjustment_lines, count, counted, labelled, real};
-use groundhog_sim::explore::sweep::exemptions;
+use groundhog_reports::internal::{adjustment_lines, labelled, real};
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::explore::sweep::exemptions;
+use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::units::SimTime;
 
 /// The width of the label column, including its indent.

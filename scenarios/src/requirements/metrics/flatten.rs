@@ -7,11 +7,11 @@ use super::{Aggregate, BY_EXPERIMENT, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
-use groundhog_sim::metrics::{
-    BACKLOG, EFFECT_PREFIX, Estimate, MAIL_CLASS, Measurements, RECOVERY, REFUSED_MESSAGES, Removal, SETTING,
-    STEADY_LATENCY, THROUGHPUT, Throughput, UTILISATION, Warmup, stored,
+use groundhog_sim::internal::metrics::{
+    EFFECT_PREFIX, Estimate, Measurements, RECOVERY, Removal, Throughput, UTILISATION, Warmup, stored,
 };
-use groundhog_sim::plan::traffic::log::SENDING_NODES;
+use groundhog_sim::internal::plan::traffic::log::SENDING_NODES;
+use groundhog_sim::metrics::{BACKLOG, MAIL_CLASS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
 use std::collections::BTreeMap;
 
 /// Without overload, this share of the messages of a period may still be queued at its end.

@@ -8,7 +8,8 @@ mod flatten;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::metrics::{FOOTPRINT, FaultEffect, FaultSize, Footprint, REFUSED_MESSAGES, Removal};
+use groundhog_sim::internal::metrics::{FaultEffect, FaultSize, Footprint, Removal};
+use groundhog_sim::metrics::{FOOTPRINT, REFUSED_MESSAGES};
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
 
 use super::{Aggregate, Measurement, Metric, Metrics, metric_name};
-use groundhog_sim::latency::{LADDER, allowed};
+use groundhog_sim::internal::latency::{LADDER, allowed};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
 

@@ -21,7 +21,7 @@ use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
-use groundhog_sim::world::disk::SECTOR_BYTES;
+use groundhog_sim::internal::world::disk::SECTOR_BYTES;
 use spread::Spread;
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -9,11 +9,11 @@ use crate::runner::simulate::{RunSettings, simulate};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
+use groundhog_sim::internal::world::DATA_DIRECTORY;
 use groundhog_sim::invariants::Invariant;
 use groundhog_sim::plan::{Scenario, generate};
 use groundhog_sim::program::{Peer, Program, protected};
 use groundhog_sim::units::NodeId;
-use groundhog_sim::world::DATA_DIRECTORY;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, mpsc};
 

@@ -7,15 +7,13 @@ mod check;
 
 pub use check::{CorpusResults, PART, check_all, skipped_failure};
 
-use crate::compat::side_files::parse_plan;
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
+use crate::input::plan_file::parse_plan;
 use crate::process::registration::{self, REGISTERED};
 use crate::runner::exit::check_replaceable;
-use groundhog_reports::input::{has_extension, read_text, without_gz};
-use groundhog_reports::{file_stem, write_files};
+use groundhog_reports::internal::input::{has_extension, read_text, without_gz};
+use groundhog_reports::internal::{file_stem, write_files};
 use groundhog_sim::plan::{Plan, Regression};
-use groundhog_sim::protections;
 use std::path::{Path, PathBuf};
 
 /// The file name and text of each built-in regression case.
@@ -105,7 +103,7 @@ fn parse_case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<Regres
         Err(format!("{}: {problem}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
     let Some(invariant) = plan.shows.clone() else { return invalid("the field `shows` is missing") };
-    if protections::invariants().iter().all(|known| known.id != invariant) {
+    if groundhog_sim::internal::protections::invariants().iter().all(|known| known.id != invariant) {
         return invalid(&format!("`shows` has the unknown invariant {invariant:?}"));
     }
     if plan.actions.is_empty() {

@@ -15,8 +15,9 @@ pub use times::Times;
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::RunSettings;
+use groundhog_sim::internal::plan::Dice;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Dice, Plan};
+use groundhog_sim::plan::Plan;
 use std::sync::Mutex;
 
 /// Compares some of the runs of a nightly run, and records the results.

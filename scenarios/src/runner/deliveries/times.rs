@@ -1,6 +1,6 @@
 //! Compares the latencies of two builds, and their longest time from a restart until the node is ready.
 
-use groundhog_sim::metrics::RECOVERY;
+use groundhog_sim::internal::metrics::RECOVERY;
 use groundhog_sim::outcome::Outcome;
 use std::collections::BTreeMap;
 

@@ -2,7 +2,6 @@
 
 use groundhog_reports::Failure;
 use groundhog_sim::invariants::{About, InvariantKind};
-use groundhog_sim::protections;
 
 /// The label of the note.
 pub const MECHANISM_ONLY: &str = "mechanism only";
@@ -41,7 +40,11 @@ const RULES: &[(&str, &str)] = &[
 
 fn mechanism_invariants() -> Vec<&'static str> {
     let is_mechanism = |about: &About| about.kind == InvariantKind::Mechanism;
-    protections::invariants().into_iter().filter(is_mechanism).map(|about| about.id).collect()
+    groundhog_sim::internal::protections::invariants()
+        .into_iter()
+        .filter(is_mechanism)
+        .map(|about| about.id)
+        .collect()
 }
 
 /// Whether each of `invariants` is a mechanism invariant.

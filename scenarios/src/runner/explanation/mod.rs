@@ -16,14 +16,13 @@ use crate::runner::recording::Recording;
 use crate::runner::simulate::{Explained, RunSettings, gather_explained, simulate};
 use crate::runner::{diagnosis, timeline};
 use groundhog_reports::Failure;
-use groundhog_reports::timeline::{Diagram, Timeline, Until};
-use groundhog_sim::explore::shrink::Hints;
-use groundhog_sim::external::{Diagnosis, Investigation, SmallCases};
+use groundhog_reports::internal::timeline::{Diagram, Timeline, Until};
+use groundhog_sim::internal::explore::shrink::Hints;
+use groundhog_sim::internal::external::{Diagnosis, Investigation, SmallCases};
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::protections;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::NodeId;
 use std::cmp::Reverse;
@@ -370,7 +369,7 @@ pub fn explained(
 
 /// The rank of an invariant. The most severe has the lowest.
 pub fn severity(invariant: &str) -> Option<usize> {
-    protections::invariants().iter().position(|known| known.id == invariant)
+    groundhog_sim::internal::protections::invariants().iter().position(|known| known.id == invariant)
 }
 
 /// The violation's message, with its node and time unless it already mentions them.
@@ -392,7 +391,7 @@ pub fn describe_violation(violation: &Violation) -> String {
 /// The index of the first of the largest bursts, among the actions in order of time.
 fn largest_burst(plan: &Plan) -> Option<usize> {
     let order = |action: &Action| (action.at_us, action.id);
-    let bursts = plan.actions.iter().map(|action| (action.act.number("count"), Reverse(order(action))));
+    let bursts = plan.actions.iter().map(|action| (action.act.common().count, Reverse(order(action))));
     let (_, Reverse(largest)) = bursts.max().filter(|(messages, _)| *messages > 1)?;
     Some(plan.actions.iter().filter(|action| order(action) < largest).count())
 }

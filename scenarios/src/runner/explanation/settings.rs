@@ -1,6 +1,7 @@
 //! Lists the settings of a plan that differ from its protection's defaults.
 
-use groundhog_sim::plan::{Notation, Plan};
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::plan::Plan;
 use serde_json::{Map, Value};
 
 pub fn changed_settings(plan: &Plan) -> Vec<String> {
@@ -8,7 +9,7 @@ pub fn changed_settings(plan: &Plan) -> Vec<String> {
     let mut fields = plan.config.fields();
     let defaults = vocabulary.config.fields();
     // A plan stores the choice of a key such as `guard.store` as a number.
-    for key in vocabulary.keys().filter(|key| matches!(key.notation(), Notation::Words(_))) {
+    for key in vocabulary.keys().filter(|key| matches!(key.notation, Notation::Words(_))) {
         let name = key.path.rsplit('.').next().unwrap_or_default();
         if let Some(value) = fields.get_mut(name)
             && defaults.get(name) != Some(value)

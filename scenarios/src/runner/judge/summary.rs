@@ -2,7 +2,8 @@
 
 use super::Answer;
 use crate::process::print::text::width;
-use groundhog_reports::{count, table};
+use groundhog_reports::internal::table;
+use groundhog_sim::internal::words::count;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::{once, repeat};

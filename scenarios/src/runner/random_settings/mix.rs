@@ -3,8 +3,9 @@
 
 use super::sample::{MAX_ADDED_WORK, apply_steps, estimate_work, small_network};
 use crate::input::scenario_file::Setting;
-use groundhog_sim::plan::keys::TIME;
-use groundhog_sim::plan::{Dice, Key, Notation, Scenario, generate};
+use groundhog_sim::internal::plan::keys::TIME;
+use groundhog_sim::internal::plan::{Dice, Notation};
+use groundhog_sim::plan::{Key, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 
 /// The states of many scenarios need their own number of nodes.
@@ -24,7 +25,7 @@ pub fn mix(base: &Scenario, other: &Scenario, seed: u64, settings: &mut Vec<Sett
         // A protection need not meet a guarantee that its author stated for other settings.
         let is_guarantee = key.path.split('.').next() == Some(GUARANTEE_SECTION.name);
         let wins = !base.draws.contains_key(key.path) || dice.per_mille(500);
-        if wins && !is_taken && !is_guarantee && key.notation() != Notation::Text {
+        if wins && !is_taken && !is_guarantee && key.notation != Notation::Text {
             values.push((key, other.roll(key, &mut dice)));
         }
     }

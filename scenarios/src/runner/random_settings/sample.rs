@@ -6,13 +6,13 @@
 
 use crate::input::scenario_file::{Setting, conflict};
 use crate::input::small_limits;
-use groundhog_sim::plan::generator::generate_within;
-use groundhog_sim::plan::keys::{MACHINES, TIME};
-use groundhog_sim::plan::script::Script;
-use groundhog_sim::plan::traffic::LOG_KEYS;
-use groundhog_sim::plan::{Dice, Draw, Key, Notation, Plan, Scenario, generate};
+use groundhog_sim::internal::plan::generator::generate_within;
+use groundhog_sim::internal::plan::keys::{MACHINES, TIME};
+use groundhog_sim::internal::plan::traffic::LOG_KEYS;
+use groundhog_sim::internal::plan::{Dice, Notation};
+use groundhog_sim::internal::protection::Vocabulary;
+use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
-use groundhog_sim::protection::Vocabulary;
 
 /// The key that lets a run grow longer to make room for its faults.
 const FIT_FAULTS: &str = TIME.fit_faults.path;
@@ -60,7 +60,7 @@ const FEWEST_RECORDS: u64 = 6;
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let max_nodes = MAX_NODES.min(u64::from(base.nodes) + MAX_ADDED_NODES);
-    let nodes = if Script::of(base).is_empty() { dice.between(2, max_nodes) as u32 } else { base.nodes };
+    let nodes = if base.script.is_empty() { dice.between(2, max_nodes) as u32 } else { base.nodes };
     let mut scenario = small_network(base, nodes, settings);
     // The built-in protections get their small limits from random scripts.
     if !base.protection.can_check_rest() {
@@ -80,7 +80,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
 pub fn small_network(base: &Scenario, nodes: u32, settings: &mut Vec<Setting>) -> Scenario {
     let mut scenario = base.clone();
     // A script names its nodes.
-    if Script::of(base).is_empty() {
+    if base.script.is_empty() {
         scenario.nodes = nodes;
     }
     settings.push(setting("nodes", scenario.nodes));
@@ -281,15 +281,16 @@ pub fn estimate_work(plan: &Plan) -> u64 {
 
 /// The released [`LOG_KEYS`] lacks the later keys, which all hold text.
 fn needs_log(key: &Key) -> bool {
-    LOG_KEYS.contains(&key.path) || key.notation() == Notation::Text
+    LOG_KEYS.contains(&key.path) || key.notation == Notation::Text
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use groundhog_sim::internal::protections::streams::Act;
     use groundhog_sim::plan::Crypto;
     use groundhog_sim::protections;
-    use groundhog_sim::protections::streams::{Act, benchmark_plans};
+    use groundhog_sim::protections::streams::benchmark_plans;
 
     #[test]
     fn every_key_is_chosen() {
@@ -318,7 +319,11 @@ mod tests {
     #[test]
     fn the_work_of_an_action_depends_on_its_count_and_not_on_the_attackers_number() {
         let work = |keys, count| {
-            let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
+            let mut plan = benchmark_plans::admissions(
+                groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
+                1,
+                Crypto::KeyedHash,
+            );
             plan.actions[0].act = Act::Signalling { keys, count, every_us: 0 }.into();
             estimate_work(&plan)
         };

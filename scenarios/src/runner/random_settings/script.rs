@@ -10,11 +10,12 @@ use super::sizes::{self, around};
 use crate::input::scenario_file::{self, Setting};
 use crate::input::small_limits;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::plan::generator::generate_checked;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::script::{self, EntryKind, Role};
-use groundhog_sim::plan::{Dice, Key, Scenario};
-use groundhog_sim::protection::Filler;
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::internal::plan::generator::generate_checked;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::script::{self, EntryKind, Role};
+use groundhog_sim::internal::protection::Filler;
+use groundhog_sim::plan::{Key, Scenario};
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -1,7 +1,9 @@
 //! Chooses the amounts and times with which a random script approaches the limits of its protection.
 
-use groundhog_sim::plan::{Dice, Scenario};
-use groundhog_sim::protection::{Filler, Limit, Usage};
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::internal::protection::Filler;
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::protection::{Limit, Usage};
 
 /// A script can exceed a limit of this size within its work limit. Larger ones are lowered.
 const MAX_REACHABLE: u64 = 64;

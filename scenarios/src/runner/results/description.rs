@@ -9,7 +9,8 @@ use crate::runner::campaign::tally::Tally;
 use crate::runner::explanation::{SAME_CAUSE, mechanism};
 use crate::runner::simulate::Invariants;
 use crate::runner::triage::FailingRuns;
-use groundhog_reports::{Failure, count};
+use groundhog_reports::Failure;
+use groundhog_sim::internal::words::count;
 use std::sync::MutexGuard;
 
 /// Holds the locks of everything that a description reads.

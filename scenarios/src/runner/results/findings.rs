@@ -10,7 +10,8 @@ use crate::runner::explanation::mechanism::MECHANISM_ONLY;
 use crate::runner::explanation::{SAME_CAUSE, severity};
 use crate::runner::rule::Rule;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
-use groundhog_reports::{Failure, counted};
+use groundhog_reports::Failure;
+use groundhog_sim::internal::words::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Failing runs that probably show the same bug. Both lists start with the most severe.

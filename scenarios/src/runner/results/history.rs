@@ -8,8 +8,9 @@ use crate::requirements::column::Unit;
 use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
-use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure, RequiredUnit};
-use groundhog_reports::{Exit, Failure, exit, write_nights};
+use groundhog_reports::internal::history::{FailurePeriod, NightlyRun, RecordedFailure, RequiredUnit};
+use groundhog_reports::internal::write_nights;
+use groundhog_reports::{Exit, Failure, exit};
 use std::path::{Path, PathBuf};
 
 /// The file name of the trend report in the run's output folder.

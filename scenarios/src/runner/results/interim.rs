@@ -3,7 +3,8 @@
 use crate::process::clock::Instant;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
-use groundhog_reports::{Failure, one_line};
+use groundhog_reports::Failure;
+use groundhog_reports::internal::one_line;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -6,14 +6,14 @@ use super::failures::ShrinkResult;
 use super::minimal_cases::plan_of;
 use super::phases::Phases;
 use super::saved::{MinimalCases, Saved};
-use crate::error::Result;
-use crate::error::error_with_path;
+use crate::error::{Result, error_with_path};
 use crate::process::invocation::quote;
 use crate::runner::explanation::Explanation;
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::{FailingRuns, Phase};
-use groundhog_reports::input::read_text;
-use groundhog_reports::{Exit, Failure, Part, write_files};
+use groundhog_reports::internal::input::read_text;
+use groundhog_reports::internal::write_files;
+use groundhog_reports::{Exit, Failure, Part};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 

@@ -12,7 +12,8 @@ use crate::process::print::progress::Progress;
 use crate::process::print::{github, text};
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::exit::{print_known_failures, print_with_featured_diagram};
-use groundhog_reports::{Additions, Exit, Report, exit, write_files, write_with};
+use groundhog_reports::internal::write_files;
+use groundhog_reports::{Exit, Report, exit, write};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::path::PathBuf;
@@ -81,18 +82,19 @@ impl Results<'_> {
         let nights = history::nights_for_report(self, &contents);
         let requirements = self.requirement_results();
         let shrunk_invariants = self.violations.shrunk_invariants();
-        let mut additions = Additions::default();
         let (scenario_times, part_times) = self.timing.of_report(&contents, &self.tally());
-        additions.scenario_times = &scenario_times;
-        additions.part_times = &part_times;
-        let details = self.timing.describe_jobs();
-        additions.details = &details;
-        additions.shrunk_invariants = &shrunk_invariants;
-        additions.timelines = &timelines;
-        additions.nights = &nights;
-        additions.requirements = &requirements;
-        additions.known = &contents.known;
-        let path = write_with(folder.path(), &Report { exit, ..report }, &additions, is_running)?;
+        let report = Report {
+            exit,
+            scenario_times: &scenario_times,
+            part_times: &part_times,
+            details: &self.timing.describe_jobs(),
+            shrunk_invariants: &shrunk_invariants,
+            timelines: &timelines,
+            nights: &nights,
+            requirements: &requirements,
+            ..report
+        };
+        let path = write(folder.path(), &report, is_running)?;
         // Save the checkpoint, from which a nightly run can be resumed or merged.
         saved::save(self, folder.path(), state)?;
         Ok(Some(path))
@@ -149,7 +151,7 @@ impl Results<'_> {
             github::publish(&report, &contents.known);
         }
         let failures = unfinished::with_one_verdict(self, &contents.failures, state);
-        statistics::print(self, &report, &contents.known, report_path.as_deref());
+        statistics::print(self, &report, report_path.as_deref());
         self.scenario_requirements().note_unchecked();
         self.note_unused_acceptances(&contents.known);
         if self.delivery_tally().is_unchecked() {
@@ -179,9 +181,7 @@ impl Results<'_> {
     fn correct_verdict(&self, contents: &ReportContents) {
         let Some(folder) = &self.folders.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
-        let mut additions = Additions::default();
-        additions.known = &contents.known;
-        if write_with(folder.path(), &self.report(contents), &additions, true).is_err() {
+        if write(folder.path(), &self.report(contents), true).is_err() {
             // Rename the outdated reports instead, so that nothing reads their verdict.
             folder.mark_stale();
         }

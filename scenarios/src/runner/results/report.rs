@@ -9,8 +9,9 @@ use crate::process::print::text;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::required::Standing;
 use crate::runner::campaign::tally::Tally;
-use groundhog_reports::requirement::RequirementResult;
-use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, counted, exit};
+use groundhog_reports::internal::requirement::RequirementResult;
+use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, exit};
+use groundhog_sim::internal::words::counted;
 
 /// The data that a `Report` borrows.
 pub(super) struct ReportContents {
@@ -171,9 +172,8 @@ impl Results<'_> {
             parts,
             failures,
             exit: exit(failures),
-            // Only the report of a single run has these two.
-            run: None,
-            trace: None,
+            known: &contents.known,
+            ..Report::default()
         }
     }
 }

@@ -10,9 +10,11 @@ use crate::requirements::judgement::Judgement;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement, Side};
 use crate::runner::campaign::tally::{Tally, TargetResults};
-use groundhog_reports::requirement::{Charted, RequirementResult};
-use groundhog_reports::{Exit, Failure, LADDER, Part, exit, one_line};
-use groundhog_sim::program::DirectVerdict;
+use groundhog_reports::internal::one_line;
+use groundhog_reports::internal::requirement::{Charted, RequirementResult};
+use groundhog_reports::{Exit, Failure, Part, exit};
+use groundhog_sim::internal::latency::LADDER;
+use groundhog_sim::internal::program::DirectVerdict;
 
 /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
 /// until each scenario has completed a seed.

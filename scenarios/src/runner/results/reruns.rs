@@ -19,9 +19,8 @@ use crate::runner::diagnosis;
 use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::RunSettings;
-use groundhog_reports::{
-    Additions, Exit, Failure, PLAN, Report, Run, ScenarioFacts, Totals, Trace, write_files, write_with,
-};
+use groundhog_reports::internal::{PLAN, write_files};
+use groundhog_reports::{Exit, Failure, Report, Run, ScenarioFacts, Totals, Trace, write};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::MessageId;
 use std::collections::BTreeMap;
@@ -217,15 +216,15 @@ pub(super) fn write_run_report(
         let words = ["replay", &path.to_string_lossy(), "--message", &message.to_string()];
         with_program(invocation::command(words) + &passed_options(&["max-polls"]))
     };
-    let mut additions = Additions::default();
-    if let Some(recording) = recording {
-        additions.messages = Some((&recording.messages, &follow));
-    }
-    additions.shrunk_invariants = &shrunk_invariants;
-    additions.timelines = &timelines;
-    additions.requirements = &requirements;
+    let report = Report {
+        messages: recording.map(|recording| (&recording.messages, &follow as _)),
+        shrunk_invariants: &shrunk_invariants,
+        timelines: &timelines,
+        requirements: &requirements,
+        ..report
+    };
     // An interim report would omit the chart and histogram files.
-    let report_path = write_with(&folder, &report, &additions, false)?;
+    let report_path = write(&folder, &report, false)?;
     results.folders.set_report_path(target, plan.seed, report_path);
     Ok(())
 }

@@ -5,8 +5,10 @@ use crate::process::external::with_program;
 use crate::process::invocation::quote;
 use crate::process::print::text;
 use crate::runner::campaign::required::{JudgedSeed, JudgedSeeds, Standing};
-use groundhog_reports::requirement::RequirementResult;
-use groundhog_reports::{Exit, Failure, Part, count, counted, one_line};
+use groundhog_reports::internal::one_line;
+use groundhog_reports::internal::requirement::RequirementResult;
+use groundhog_reports::{Exit, Failure, Part};
+use groundhog_sim::internal::words::{count, counted};
 
 const PART: &str = "scenario requirements";
 

@@ -11,7 +11,8 @@ use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::recording::Recording;
 use crate::runner::seed_list::Shard;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::{Exit, Failure, ScenarioFacts, Totals, first_of};
+use groundhog_reports::internal::first_of;
+use groundhog_reports::{Exit, Failure, ScenarioFacts, Totals};
 use groundhog_sim::plan::Plan;
 use std::sync::{Arc, Mutex, MutexGuard};
 

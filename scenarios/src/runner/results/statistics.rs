@@ -5,23 +5,16 @@ use crate::input::steady_state::has_script;
 use crate::input::targets::Target;
 use crate::process::print::text;
 use crate::runner::simulate::Invariants;
-use groundhog_reports::{
-    Exit, Failure, Report, TerminalOptions, hex, not_tested, one_line, summary_with_known, terminal_about,
-    terminal_nightly,
-};
+use groundhog_reports::internal::{hex, not_tested, one_line, terminal_nightly};
+use groundhog_reports::{Exit, Report, TerminalOptions, summary, terminal};
 use sha2::{Digest, Sha256};
 use std::path::Path;
 
 /// Prints the metrics of `report`, followed by notes on what was checked. `report_path` is the HTML
 /// report, if one was written.
-pub(super) fn print(
-    results: &Results<'_>,
-    report: &Report<'_>,
-    known: &[Failure],
-    report_path: Option<&Path>,
-) {
+pub(super) fn print(results: &Results<'_>, report: &Report<'_>, report_path: Option<&Path>) {
     if results.summary_options.json {
-        text::out(&summary_with_known(report, known));
+        text::out(&summary(report));
         return;
     }
     // If nothing has run, or `acted` of a service never matched, the failures say all that there is.
@@ -42,15 +35,15 @@ pub(super) fn print(
         .map(Target::as_scenario)
         .all(|scenario| scenario.is_some_and(has_script));
     if !options.verbose && !is_scripted && results.seeds.targets.iter().all(|target| target.pristine) {
-        scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
+        scenario_facts.iter_mut().for_each(|scenario| scenario.totals.setup.adjustments.clear());
     }
     let report = &Report { scenarios: &scenario_facts, ..*report };
-    print_metrics(results, report, known, options);
+    print_metrics(results, report, options);
     text::out(&results.random().list_missed_saboteurs(text::width()));
     print_closing_notes(results, report, report_path);
 }
 
-fn print_metrics(results: &Results<'_>, report: &Report<'_>, known: &[Failure], options: TerminalOptions) {
+fn print_metrics(results: &Results<'_>, report: &Report<'_>, options: TerminalOptions) {
     if results.is_nightly()
         && let Some(first) = super::first_violation::describe(report, results.seeds.bugs)
     {
@@ -58,14 +51,14 @@ fn print_metrics(results: &Results<'_>, report: &Report<'_>, known: &[Failure], 
     }
     if results.is_nightly() && !options.verbose {
         // The short form: one row per phase, and one per scenario that did not pass.
-        text::out(&terminal_nightly(report, known, options));
+        text::out(&terminal_nightly(report, options));
         return;
     }
     // This table is empty unless there were runs with random settings.
     text::out(&results.random().table(text::width()));
     let scenarios = results.seeds.targets.iter().filter_map(Target::as_scenario);
     let descriptions = scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-    text::out(&terminal_about(report, options, &descriptions));
+    text::out(&terminal(report, options, &descriptions));
 }
 
 /// Prints the fingerprint, where the report is, and what was and was not checked.

@@ -2,7 +2,7 @@
 
 use crate::runner::campaign::tally::Tally;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::external::has_never_matched;
+use groundhog_sim::internal::external::has_never_matched;
 
 pub(super) fn is_unmatched(tally: &Tally) -> bool {
     let mut totals =

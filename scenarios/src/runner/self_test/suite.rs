@@ -11,7 +11,7 @@ use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::protections::detected_by;
+use groundhog_sim::internal::protections::detected_by;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 

@@ -5,9 +5,9 @@ use super::{advice, refill};
 use crate::sizing::experiment::{assignment, max_value};
 use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, find_mut, with_headroom};
 use crate::sizing::runs::Runner;
-use groundhog_reports::count;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::streams::RELAYS;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::streams::RELAYS;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::protection::Usage;
 use serde::Serialize;
 

@@ -4,9 +4,9 @@ use super::row::{Basis, Row};
 use super::study::Runs;
 use crate::sizing::limit::FLOOR;
 use crate::sizing::rise::elapsed;
-use groundhog_reports::{count, duration, measurement};
+use groundhog_reports::internal::{duration, measurement};
+use groundhog_sim::internal::words::count;
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::plan::traffic::log::Log;
 use serde::Serialize;
 use std::cmp::Ordering;
 
@@ -98,7 +98,7 @@ fn describe_excess(row: &Row, scenario: &Scenario, is_excerpt: bool) -> String {
         format!("its peak is {}{rising}, but the limit is {present}", count(row.measured))
     };
     let mut text = format!("The load exceeds {}: {excess}.", row.key);
-    if row.exceeded_at_s.is_some() && Log::of(scenario).is_some() {
+    if row.exceeded_at_s.is_some() && scenario.log.as_ref().is_some() {
         let doubt = if is_excerpt { ", or earlier" } else { "" };
         text += &format!(" That begins{}{doubt}.", when(row.exceeded_at_s, scenario));
     }
@@ -107,7 +107,7 @@ fn describe_excess(row: &Row, scenario: &Scenario, is_excerpt: bool) -> String {
 
 /// A time in a log as a phrase that follows a space. Other loads have no times that the user knows.
 fn when(time_s: Option<f64>, scenario: &Scenario) -> String {
-    let Some((time_s, log)) = time_s.zip(Log::of(scenario)) else { return String::new() };
+    let Some((time_s, log)) = time_s.zip(scenario.log.as_ref()) else { return String::new() };
     if time_s * 1e6 <= log.length_us as f64 {
         format!(" about {} into the log", elapsed(time_s))
     } else {

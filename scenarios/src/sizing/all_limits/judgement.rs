@@ -6,7 +6,8 @@ use crate::input::steady_state;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::invented_senders;
 use crate::sizing::limit::{SLOTS, SizedLimit, find, refusing};
-use groundhog_reports::{Exit, Failure, measurement};
+use groundhog_reports::internal::measurement;
+use groundhog_reports::{Exit, Failure};
 use groundhog_sim::protection::Usage;
 
 impl Study<'_> {

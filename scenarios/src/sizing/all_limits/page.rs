@@ -6,10 +6,11 @@ use super::study::Runs;
 use crate::sizing::levels::History;
 use crate::sizing::limit::{SizedLimit, find};
 use crate::sizing::rise::elapsed;
-use groundhog_reports::sizing::{TableReport, TimeChart};
-use groundhog_reports::{count, counted, duration, measurement};
+use groundhog_reports::internal::sizing::{TableReport, TimeChart};
+use groundhog_reports::internal::{duration, measurement};
+use groundhog_sim::internal::plan::traffic::log::Log;
+use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::plan::Scenario;
-use groundhog_sim::plan::traffic::log::Log;
 
 /// A limit has a chart if the load uses this share of it, or if it is the tightest one with a time series.
 const TIGHT_SHARE: f64 = 0.5;
@@ -40,13 +41,13 @@ pub fn new(
             [row.exceeded_at_s, row.peak_at_s].map(|time_s| time_s.map_or_else(|| "-".to_owned(), describe));
         page.times.push(vec![row.key.to_owned(), exceeded, peak]);
     }
-    let log = Log::of(scenario);
+    let log = scenario.log.as_ref();
     let caveat = if is_excerpt {
         " Only its busiest parts were simulated, so the charts are too low elsewhere."
     } else {
         ""
     };
-    page.load = log.as_deref().map(|log| describe_log(log) + caveat);
+    page.load = log.map(|log| describe_log(log) + caveat);
 
     let log_length_s = log.map(|log| log.length_us as f64 / 1e6);
     let Some(offered) = measured.series.first().map(|series| &series.offered) else { return page };

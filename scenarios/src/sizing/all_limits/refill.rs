@@ -2,10 +2,10 @@
 
 use super::excerpt::{stream_count, stream_of};
 use crate::sizing::experiment::key_of;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::traffic::log::{Log, Row};
-use groundhog_sim::protection::Tokens;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::traffic::log::Row;
+use groundhog_sim::internal::protection::Tokens;
 
 /// The tokens that a message takes, by the size that its log gives it.
 pub fn cost(tokens: Tokens, load: &Load<'_>) -> impl Fn(Option<u16>) -> f64 + use<> {
@@ -29,10 +29,10 @@ pub fn rate(tokens: Tokens, load: &Load<'_>, window_us: u64) -> f64 {
     } else {
         load.rate_per_s * share_of_introductions(load)
     };
-    let Some(log) = Log::of(load.scenario()) else { return messages_per_s * cost(None) };
+    let Some(log) = load.scenario().log.as_ref() else { return messages_per_s * cost(None) };
     let window_us = window_us.min(log.length_us);
     // The latest window of each bucket, and the tokens that it has taken in that.
-    let mut buckets = vec![(0, 0.0); stream_count(&log)];
+    let mut buckets = vec![(0, 0.0); stream_count(log)];
     let mut most = 0.0_f64;
     for row @ &Row { at_us, spread_us, count, bytes, .. } in &log.rows {
         let (window, taken) = &mut buckets[if is_per_stream { stream_of(row) } else { 0 }];

@@ -9,9 +9,10 @@ use crate::sizing::limit::{
 };
 use crate::sizing::objections::fault_name;
 use crate::sizing::rise::elapsed;
-use groundhog_reports::{adjustment_lines, count, counted};
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::keys::streams::RELAYS;
+use groundhog_reports::internal::adjustment_lines;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::RELAYS;
+use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::protection::Usage;
 
 impl Study<'_> {

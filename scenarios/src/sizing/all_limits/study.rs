@@ -26,13 +26,15 @@ use crate::sizing::sequential::{LARGE_RUN_MESSAGES, Variation};
 use crate::sizing::trials::ran_to_end;
 use crate::sizing::{Arguments, invented_senders, rise};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::keys::streams::RELAYS;
-use groundhog_sim::plan::traffic::log::{Log, scaled};
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::RELAYS;
+use groundhog_sim::internal::plan::traffic::log::scaled;
+use groundhog_sim::internal::protection::{Content, Driver};
 use groundhog_sim::plan::{Adjustment, Plan, Scenario};
-use groundhog_sim::protection::{Content, Driver, Usage};
+use groundhog_sim::protection::Usage;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The seeds of a measurement or a confirmation of random traffic. Each is a long run.
 const SEEDS_WITH_TRAFFIC: u64 = 2;
@@ -162,7 +164,7 @@ impl<'a> Study<'a> {
 
     fn apply_excerpt(&self, target: &mut Target) {
         if let (Some(excerpt), Source::Scenario(scenario)) = (&self.excerpt, &mut target.source) {
-            excerpt.log.store(scenario);
+            scenario.log = Some(Arc::clone(&excerpt.log));
         }
     }
 
@@ -214,7 +216,7 @@ impl<'a> Study<'a> {
 
     fn measure_and_confirm(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
         // The peaks of a large log hardly differ between seeds.
-        let logged = Log::of(&self.scenario).map_or(0, |log| scaled(&self.scenario, log.messages));
+        let logged = self.scenario.log.as_ref().map_or(0, |log| scaled(&self.scenario, log.messages));
         let default_seeds = match (has_traffic(&self.scenario), self.randomness.is_random()) {
             (true, true) if (logged as f64) < LARGE_RUN_MESSAGES => SEEDS_WITH_TRAFFIC,
             (true, _) => 1,

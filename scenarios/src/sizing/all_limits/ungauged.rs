@@ -6,7 +6,7 @@ use super::variant::Variant;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::limit::{PEERS, SizedLimit, find, with_headroom};
 use crate::sizing::runs::Runner;
-use groundhog_sim::plan::traffic::log::{Log, scaled};
+use groundhog_sim::internal::plan::traffic::log::scaled;
 use groundhog_sim::protection::Usage;
 use std::ops::Range;
 
@@ -90,7 +90,7 @@ impl Study<'_> {
 
     /// Marks the tables that have evicted entries, by giving them a peak.
     pub fn note_evictions(&mut self, metrics: &Metrics) {
-        let senders = Log::of(&self.scenario).and_then(|log| log.senders);
+        let senders = self.scenario.log.as_ref().and_then(|log| log.senders);
         let senders = senders.map_or(0, |senders| scaled(&self.scenario, senders));
         let idle_senders =
             senders.saturating_sub(find(&self.limits, PEERS).map_or(0, |peers| peers.measured));

@@ -1,6 +1,7 @@
 //! Removes floods and faults from a plan, because either can hide what the honest load needs.
 
-use groundhog_sim::plan::{Action, ClockPlan, Plan};
+use groundhog_sim::internal::plan::ClockPlan;
+use groundhog_sim::plan::{Action, Plan};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Variant {

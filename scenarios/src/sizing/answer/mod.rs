@@ -12,9 +12,9 @@ use super::{assumptions, bottleneck, objections};
 use crate::input::steady_state::{Lengths, duration_for_shares_ms, has_script};
 use crate::requirements::requirement::Check;
 use crate::sizing::search::{Boundary, Finding, Phase};
-use groundhog_reports::counted;
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::words::counted;
 use partial::SoFar;
 use serde::Serialize;
 

@@ -6,8 +6,9 @@ use crate::requirements::requirement::can_bind;
 use crate::sizing::confirmation::has_traffic;
 use crate::sizing::experiment::assignments;
 use crate::sizing::trials::Trial;
-use groundhog_reports::{counted, simulated};
-use groundhog_sim::plan::cycles::Load;
+use groundhog_reports::internal::simulated;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::words::counted;
 
 impl Analysis<'_> {
     /// Describes the long runs of the `values` that the answer vouches for. `None` without an answer.

@@ -7,9 +7,9 @@ use crate::sizing::objections::fault_name;
 use crate::sizing::relief::busy_resources;
 use crate::sizing::search::{Boundary, Finding, Phase};
 use crate::sizing::trials::Trial;
-use groundhog_reports::{adjustment_lines, measurement};
+use groundhog_reports::internal::{adjustment_lines, measurement};
+use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::plan::Adjustment;
-use groundhog_sim::plan::Resource;
 
 /// The range of the errors in the table of the manual.
 const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high, and p99 up to four times too low";

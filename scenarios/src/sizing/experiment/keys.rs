@@ -3,10 +3,10 @@
 //! Scenarios store every value as an integer, including decimals and keywords.
 
 use crate::input::scenario_file::Setting;
-use groundhog_reports::count;
-use groundhog_sim::plan::script::Script;
-use groundhog_sim::plan::{Draw, Key, Notation, Scenario};
-use groundhog_sim::quantity::Unit;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::quantity::Unit;
+use groundhog_sim::internal::words::count;
+use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// The only numeric key outside any section.
 const NODES: &str = "nodes";
@@ -41,7 +41,7 @@ impl VariedKey {
     /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer
     /// unsafe.
     pub fn readable(self, value: i64) -> String {
-        let is_decimal = matches!(self, Self::Section(key) if key.notation() == Notation::Decimal);
+        let is_decimal = matches!(self, Self::Section(key) if key.notation == Notation::Decimal);
         let sign = if value < 0 { "-" } else { "" };
         let number =
             if is_decimal { self.format(value) } else { format!("{sign}{}", count(value.unsigned_abs())) };
@@ -73,7 +73,7 @@ impl VariedKey {
             return Some(Self::Nodes);
         }
         let key = key_of(scenario, path)?;
-        matches!(key.notation(), Notation::Integer | Notation::Decimal).then_some(Self::Section(key))
+        matches!(key.notation, Notation::Integer | Notation::Decimal).then_some(Self::Section(key))
     }
 
     /// The key and its value in a scenario, if that is a single number.
@@ -100,7 +100,7 @@ pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
 /// The definition of a key, if the scenario's protection or script has it.
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     let declared = scenario.protection.vocabulary().keys().find(|key| key.path == path);
-    declared.or_else(|| Script::of(scenario).key(path))
+    declared.or_else(|| scenario.script.key(path))
 }
 
 /// A duration without rounding, such as `1.285 s` or `3 d 10 h 30 min`.

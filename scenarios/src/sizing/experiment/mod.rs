@@ -23,7 +23,7 @@ use crate::requirements::column::Selector;
 use crate::requirements::requirement::Requirement;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::sizing::search::{Options, PRECISION_PERCENT, Phase};
-use groundhog_sim::plan::keys::program::GUARANTEE;
+use groundhog_sim::internal::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Adjustment, Draw, Plan, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 
@@ -180,7 +180,7 @@ impl<'a> Experiment<'a> {
 
     /// Whether the user has chosen the value of a key, on the command line or in a question's file.
     pub fn fixes_key(&self, scenario: &Scenario, key: &str) -> bool {
-        self.sets_key(key) || (!self.is_from_catalogue() && scenario.draws.contains_key(key))
+        self.sets_key(key) || (!self.is_from_catalogue() && scenario.get(key).is_some())
     }
 
     /// The phase whose verdicts the answer rests on.

@@ -5,10 +5,11 @@ use crate::error::Result;
 use crate::input::axis::Axis;
 use crate::input::scenario_file::Setting;
 use crate::sizing::Arguments;
-use groundhog_sim::plan::Notation;
-use groundhog_sim::protection::{Protected, Zero};
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::protection::Zero;
+use groundhog_sim::internal::quantity::Unit;
+use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;
-use groundhog_sim::quantity::Unit;
 
 /// The part of a range that is searched.
 #[derive(Clone)]
@@ -94,7 +95,7 @@ pub fn furthest(mut valid: i64, end: i64, is_valid: impl Fn(i64) -> bool) -> i64
 fn parse(varied: VariedKey, text: &str) -> Option<i64> {
     let unit = Unit::of(varied.path());
     let value = match varied {
-        VariedKey::Section(key) if key.notation() == Notation::Decimal => {
+        VariedKey::Section(key) if key.notation == Notation::Decimal => {
             unit.parse_fixed_point(text, Notation::ONE.ilog10().cast_signed())
         }
         _ => unit.parse(text),

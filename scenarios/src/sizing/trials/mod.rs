@@ -24,10 +24,11 @@ use crate::sizing::confidence::Assessment;
 use crate::sizing::levels;
 use crate::sizing::search::{Finding, Phase, Reading};
 use groundhog_reports::Failure;
-use groundhog_sim::metrics::{EFFECT_PREFIX, UTILISATION};
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::series::Series;
-use groundhog_sim::plan::{Adjustment, Resource, Scenario};
+use groundhog_sim::internal::metrics::{EFFECT_PREFIX, UTILISATION};
+use groundhog_sim::internal::plan::Resource;
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::series::Series;
+use groundhog_sim::plan::{Adjustment, Scenario};
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.

@@ -12,8 +12,6 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::runner::campaign::tally::TargetResults;
 use crate::sizing::confidence::{Assessment, Method, Sample};
-use crate::sizing::confirmation;
-use crate::sizing::early_end;
 use crate::sizing::ending::Ending;
 use crate::sizing::evidence::Looks;
 use crate::sizing::experiment::{Experiment, Values, scenario_of};
@@ -22,10 +20,11 @@ use crate::sizing::runs::{OverTime, require_options, run_command};
 use crate::sizing::sampling::Randomness;
 use crate::sizing::search::Phase;
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAJORITY_SEEDS, SeedRange, Standing, Workload};
-use groundhog_sim::plan::cycles::Load;
-use groundhog_sim::plan::keys::TRAFFIC;
-use groundhog_sim::plan::keys::streams::MAIL;
-use groundhog_sim::plan::series::Series;
+use crate::sizing::{confirmation, early_end};
+use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::MAIL;
+use groundhog_sim::internal::plan::series::Series;
 
 /// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
 /// requirement is on one of these.

@@ -4,7 +4,7 @@ use super::simulation::{Simulation, Stop};
 use crate::sizing::experiment::{NarrowedRange, Values, furthest};
 use crate::sizing::search::Phase;
 use crate::sizing::{invented_senders, objections};
-use groundhog_reports::adjustment_lines;
+use groundhog_reports::internal::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
 impl Simulation<'_> {

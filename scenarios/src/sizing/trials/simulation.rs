@@ -14,15 +14,15 @@ use crate::process::clock::Instant;
 use crate::requirements::metrics::Metrics;
 use crate::runner::campaign::tally::TargetResults;
 use crate::sizing::confirmation::has_flat_traffic;
-use crate::sizing::early_end;
 use crate::sizing::experiment::{Experiment, Values, by_combinations};
 use crate::sizing::runs::{Runner, out_of_time_failure};
 use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
-use crate::sizing::{bottleneck, long_run};
-use groundhog_reports::{Exit, Failure, simulated};
-use groundhog_sim::metrics::Tolerance;
-use groundhog_sim::plan::cycles::Load;
+use crate::sizing::{bottleneck, early_end, long_run};
+use groundhog_reports::internal::simulated;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::metrics::Tolerance;
+use groundhog_sim::internal::plan::cycles::Load;
 use std::ops::Range;
 
 /// The maximum number of seeds that one trial runs at once. Their results stay in memory until all have ended.

@@ -178,12 +178,12 @@ fn a_program_whose_own_numbers_wrap_is_stopped_after_half_of_the_range() {
 
 #[test]
 fn attacks_that_need_a_declaration_are_described_as_conditional() {
-    let protection = groundhog_sim::external::protection();
+    let protection = groundhog_sim::internal::external::protection();
     for (action, declaration) in [
         (serde_json::json!({ "do": "forge", "to": 1, "ahead": 0 }), "authenticates"),
         (serde_json::json!({ "do": "retry", "to": 1, "after_us": 5 }), "retries"),
     ] {
-        let description = protection.told(NodeId(0), &Entry::of(&action));
+        let description = protection.describe_action(NodeId(0), &Entry::of(&action));
         let condition = format!("only if the program declares {declaration}: ");
         assert!(description.starts_with(&condition), "{description}");
     }

@@ -6,9 +6,9 @@ mod messages_csv;
 mod output;
 mod small_plans;
 
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::metrics::FaultEffect;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::observer::Line;
-use groundhog_sim::metrics::FaultEffect;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{MessageId, SimTime};

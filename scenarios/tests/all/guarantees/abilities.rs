@@ -6,11 +6,11 @@
 
 use super::{ACTED_ONCE, assert_violates};
 use bytes::Bytes;
-use groundhog_reports::tested;
+use groundhog_reports::internal::tested;
 use groundhog_scenarios::SimTest;
+use groundhog_sim::internal::untested::{Caller, sentence};
 use groundhog_sim::program::Abilities;
 use groundhog_sim::program::prelude::*;
-use groundhog_sim::untested::{Caller, sentence};
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -1,8 +1,10 @@
 //! A survey reports the shortest memory of a cache, whichever ways of forgetting it combines.
 
-use groundhog_sim::plan::{Dice, Scenario, generate};
+use groundhog_sim::internal::plan::Dice;
+use groundhog_sim::internal::program::Survey;
+use groundhog_sim::plan::{Scenario, generate};
 use groundhog_sim::program::prelude::*;
-use groundhog_sim::program::{Survey, protected};
+use groundhog_sim::program::protected;
 use std::sync::Arc;
 
 const BUDGET: u64 = 1_000;

@@ -1,10 +1,6 @@
-//! A program that was built against a release gets the same results from the current engine.
+//! A client of the engine gets the same results as from the last release.
 
-#[allow(dead_code, deprecated, clippy::all, reason = "the code of a release is never edited")]
-#[path = "../../released/6074d20a/client/main.rs"]
-mod client;
-
-use super::{Fixtures, THIRTEENTH_RELEASE, TWELFTH_RELEASE};
+use super::{Fixtures, THIRTEENTH_RELEASE, TWELFTH_RELEASE, client};
 use groundhog_engine::receipts::MessageId;
 use groundhog_engine::receipts::frame::Frame;
 

@@ -3,6 +3,7 @@
 //! `tests/released/` has a folder of such files for each release, named after the release's commit.
 
 mod behaviour;
+mod client;
 mod command_line;
 mod format_1;
 mod inputs;

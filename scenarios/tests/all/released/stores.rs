@@ -22,10 +22,9 @@ use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::link_local::next_incarnation;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::Payload;
-use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::verify::{Verified, Verifier};
-use groundhog_engine::streams::{Arrival, Streams, StreamsConfig};
+use groundhog_engine::streams::{Arrival, Introducer, Streams, StreamsConfig};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::num::NonZeroU64;
 

@@ -19,7 +19,8 @@ mod scopes;
 mod stages;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
-use groundhog_sim::plan::{FaultKind, Plan, When};
+use groundhog_sim::internal::plan::{FaultKind, When};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use std::process::Output;
 use tempfile::TempDir;

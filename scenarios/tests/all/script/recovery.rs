@@ -2,8 +2,8 @@
 
 use super::Scripted;
 use crate::common::exit;
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::ledger::event::Event;
-use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::NodeId;
 

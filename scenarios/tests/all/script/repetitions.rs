@@ -16,7 +16,11 @@ fn each_repetition_has_new_accounts_and_later_times() {
     ] {
         let plan = Scripted::new("", &[SEND, &format!("{entry}, node = 1, {THRICE}")]).plan("");
         assert_eq!([0, 1, 2].map(|index| plan.actions[index].at_us), [1_000, 11_000, 21_000]);
-        assert_eq!([0, 1, 2].map(|index| plan.actions[index].act.number(field)), expected, "{entry}");
+        assert_eq!(
+            [0, 1, 2].map(|index| plan.actions[index].act.fields()[field].as_u64().unwrap()),
+            expected,
+            "{entry}"
+        );
     }
     let partition = format!("do = 'partition', from = 0, to = 2, until_us = 2000, {THRICE}");
     let faults = Scripted::new("", &[SEND, &partition]).plan("").faults;

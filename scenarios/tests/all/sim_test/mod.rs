@@ -4,10 +4,10 @@
 //! They run in parallel, with different programs under the same id, which shows that tests do not affect each
 //! other.
 
-mod tutorial;
+pub mod tutorial;
 
 use groundhog_scenarios::SimTest;
-use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::run::{RunOptions, run, run_with_logs};
 use std::process::Command;
@@ -70,7 +70,7 @@ fn a_program_keeps_its_own_section_named_script() {
     }
     let error =
         SimTest::new(WithSection).shrink_time(Duration::ZERO).set("script.depth", 7).try_run().unwrap_err();
-    assert_eq!(error.plan().expect("the missing fsync is found").config.number("depth"), 7);
+    assert_eq!(error.plan().expect("the missing fsync is found").config.fields()["depth"], 7);
 }
 
 /// The panic message has the command that repeats the failing test.

@@ -14,12 +14,14 @@ mod variants;
 
 use crate::common::groundhog;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
-use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::plan::{DiskFault, Fault, FaultKind};
+use groundhog_sim::internal::protections::detected_by;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Crypto, DiskFault, Draw, Fault, FaultKind, Scenario, generate};
+use groundhog_sim::plan::{Crypto, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
-use groundhog_sim::protections::{self, detected_by};
+use groundhog_sim::protections;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::FaultId;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,7 @@
 //! Adds unrelated nodes, traffic and faults to a plan.
 
-use groundhog_sim::plan::{Action, ClockPlan, Entry, Fault, NodePlan, Plan, When};
+use groundhog_sim::internal::plan::{ClockPlan, Fault, NodePlan, When};
+use groundhog_sim::plan::{Action, Entry, Plan};
 use groundhog_sim::units::{FaultId, Life, NodeId};
 use serde_json::{Value, json};
 
@@ -105,7 +106,7 @@ fn operator_act(node: u16, act: &Value) -> Value {
 /// Appends a fault with the next free id. `kind` is a `FaultKind` as JSON.
 fn add_fault(plan: &mut Plan, at: When, until_us: Option<u64>, kind: Value) {
     let id = FaultId(plan.faults.last().map_or(0, |last| last.id.0 + 1));
-    plan.faults.push(Fault { id, at, until_us, kind: serde_json::from_value(kind).expect("a fault") });
+    plan.faults.push(Fault::new(id, at, serde_json::from_value(kind).expect("a fault"), until_us));
 }
 
 /// Appends an action of `node` with the next free id.

@@ -45,8 +45,8 @@ impl EndMargins {
         let action_ends_us = plan.actions.iter().map(|action| {
             // An action sends `count` messages, `every_us` apart. Each protection has its own action type, so
             // the fields are read by name.
-            let intervals = action.act.number("count").saturating_sub(1);
-            action.at_us.saturating_add(action.act.number("every_us").saturating_mul(intervals))
+            let intervals = action.act.common().count.saturating_sub(1);
+            action.at_us.saturating_add(action.act.common().every_us.saturating_mul(intervals))
         });
         let last_message_us = action_ends_us.max().unwrap_or(0);
         Self {
@@ -64,5 +64,5 @@ impl EndMargins {
 /// Whether no two wall clocks ever differ by more than the protection tolerates.
 fn clocks_within_tolerance(plan: &Plan) -> bool {
     let spread_ns = clock::spread(&plan.nodes, &plan.faults, SimTime::from_us(plan.quiesce_us));
-    spread_ns <= u128::from(plan.config.number("clock_tolerance_ms")) * NS_PER_MS
+    spread_ns <= u128::from(plan.config.common().clock_tolerance_ms.unwrap_or(0)) * NS_PER_MS
 }

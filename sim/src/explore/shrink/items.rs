@@ -44,9 +44,9 @@ pub(super) fn items_by_nodes(plan: &Plan, is_wanted: impl Fn(&SortedSet<NodeId>)
 
 /// The plan's actions grouped by kind, smallest group first.
 pub(super) fn actions_by_kind(plan: &Plan) -> Vec<SortedSet<Item>> {
-    let mut kinds: SortedMap<Option<String>, SortedSet<Item>> = SortedMap::new();
+    let mut kinds: SortedMap<String, SortedSet<Item>> = SortedMap::new();
     for action in &plan.actions {
-        let kind = action.act.fields().get("do").map(ToString::to_string);
+        let kind = action.act.common().kind.clone();
         kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }
     let mut kinds: Vec<SortedSet<Item>> = kinds.into_values().collect();
@@ -95,8 +95,10 @@ fn violation_while_draining(plan: &Plan, run: &CandidateResult) -> Option<SimTim
 /// node.
 fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], run: &CandidateResult) {
     let Some(began) = run.began.get(&fault.id) else { return };
-    let (When::Operation { node, life, .. } | When::Step { node, life, .. } | When::Poll { node, life, .. }) =
-        &mut fault.at
+    let (When::Operation { node, life, .. }
+    | When::Step { node, life, .. }
+    | When::Result { node, life, .. }
+    | When::Poll { node, life, .. }) = &mut fault.at
     else {
         return;
     };

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 const MAX_PAIRED_ACTIONS: usize = 24;
 
 fn is_burst(action: &Action) -> bool {
-    action.act.number("count") > 0
+    action.act.common().count > 0
 }
 
 /// Merges pairs of bursts of one kind among the same nodes, until no merge keeps the failure.
@@ -66,7 +66,7 @@ fn with_action_absorbed(plan: &Plan, burst_index: usize, other_index: usize) -> 
     if other.node != burst.node || is_burst(other) {
         return None;
     }
-    let count = burst.act.number("count");
+    let count = burst.act.common().count;
     // Stretch the burst, so that its new last message falls on the other action's time.
     let every_us = other.at_us.checked_sub(burst.at_us)?.checked_div(count)?;
     let mut fields = burst.act.fields();
@@ -93,12 +93,12 @@ fn merge_candidates(plan: &Plan, earlier_index: usize, later_index: usize) -> Ve
         return Vec::new();
     }
     raise_numbers(&mut fields, &later_fields);
-    let earlier_count = earlier.act.number("count");
-    fields.insert("count".to_owned(), earlier_count.saturating_add(later.act.number("count")).into());
+    let earlier_count = earlier.act.common().count;
+    fields.insert("count".to_owned(), earlier_count.saturating_add(later.act.common().count).into());
 
     // With this interval, the absorbed messages start when the later burst did.
     let bridging_us = (later.at_us - earlier.at_us) / earlier_count;
-    let intervals_us = [bridging_us, earlier.act.number("every_us"), later.act.number("every_us"), 0];
+    let intervals_us = [bridging_us, earlier.act.common().every_us, later.act.common().every_us, 0];
     let candidates = intervals_us.into_iter().map(|every_us| {
         fields.entry("every_us").and_modify(|value| *value = every_us.into());
         let mut plan = plan.clone();

@@ -36,11 +36,10 @@ pub use confirm::{Flaky, ShrinkError, Stage};
 pub use hints::Hints;
 #[cfg(feature = "external")]
 pub(crate) use nodes::without_unused_nodes;
-pub use observed::{shrink_observed, shrink_with_hints};
+pub use observed::shrink_with_hints;
 pub use runner::{CandidateResult, OutOfTime, Plans, Runner};
 pub use size::Size;
 
-#[doc(hidden)]
 pub use super::{SCHEDULE_SEEDS, schedule_seeds};
 use crate::outcome::Violation;
 use crate::plan::Plan;

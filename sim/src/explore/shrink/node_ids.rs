@@ -80,7 +80,10 @@ fn rename_in_fault(fault: &mut Fault, protection_fields: &[&str], rename: &mut R
         FaultKind::Own(_) => [protection_fields, &["node"]].concat(),
         _ => vec!["node", "from", "to"],
     };
+    // The JSON of a fault lacks its trigger.
+    let trigger = fault.trigger;
     rename_in_fields(fault, &node_fields, rename);
+    fault.trigger = trigger;
 }
 
 pub(super) fn rename_in_actions_and_faults(plan: &mut Plan, rename: &mut Rename<'_>) {

@@ -7,22 +7,7 @@ use crate::plan::Plan;
 /// A small case with at most this many actions and faults is not worth the large removals.
 const FEW_ITEMS: usize = 5;
 
-/// Like [`shrink`](super::shrink), but starts from a run that was already `observed`, and does not require
-/// runs to repeat.
-///
-/// The resulting plan has violated the invariant at least once. The search does not hash its runs, so the
-/// returned fingerprint may be that of an empty run, and the caller should run the plan again.
-/// Returns `None` if the observed run did not violate the invariant.
-pub fn shrink_observed(
-    plan: &Plan,
-    invariant: &str,
-    runner: &mut dyn Runner,
-    observed: CandidateResult,
-) -> Option<Shrunk> {
-    shrink_with_hints(plan, invariant, runner, observed, &Hints::default())
-}
-
-/// Like [`shrink_observed`], for a caller that has followed the events of the observed run.
+/// Shrinks a plan for a caller that has followed the events of the observed run.
 pub fn shrink_with_hints(
     plan: &Plan,
     invariant: &str,

@@ -188,8 +188,8 @@ fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     for index in 0..search.best.actions.len() {
         let plan = &search.best;
         let act = &plan.actions[index].act;
-        let count = act.number("count");
-        let every_us = act.number("every_us");
+        let count = act.common().count;
+        let every_us = act.common().every_us;
         let with_last_messages = |kept: u64| {
             let mut plan = plan.clone();
             let mut fields = act.fields();
@@ -220,7 +220,7 @@ fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         // A replay identifies its packet by number. Removing an action renumbers the packets that were sent
         // after it, so also try with these numbers lowered by the action's packet count.
         if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {
-            let removed_packets = action.act.number("count");
+            let removed_packets = action.act.common().count;
             retargeted.extend(
                 reduced.iter().filter_map(|plan| values::with_lower_packet_numbers(plan, removed_packets)),
             );

@@ -85,9 +85,10 @@ impl<'r> Search<'r> {
             best_run: run,
         };
         // Drop the notes about settings that the plan's generator had to change. They do not affect a run.
-        search.best.clear_adjustments();
+        search.best.adjusted.clear();
+        search.best.drop_unused_triggers();
         // The result is no longer what a script has asked for.
-        search.best.change_extensions(|extensions| extensions.script.clear());
+        search.best.script.clear();
         search.needs_bugs = !plan.bugs.is_empty() && search.fails_without_bugs(plan) == Ok(false);
         // A violation at the end of a run, such as an undelivered message, can also come from ending the run
         // too early. There are two ways to rule that out:

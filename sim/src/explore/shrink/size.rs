@@ -23,7 +23,7 @@ impl Size {
     pub fn of(plan: &Plan) -> Self {
         Self {
             actions: plan.actions.len(),
-            messages: plan.actions.iter().map(|action| action.act.number("count")).sum(),
+            messages: plan.actions.iter().map(|action| action.act.common().count).sum(),
             faults: plan.faults.len(),
             nodes: plan.nodes.len(),
             covered_us: plan.end_us,

@@ -12,6 +12,7 @@
 use super::search::Search;
 use super::times::NS_PER_US;
 use super::{CandidateResult, OutOfTime};
+use crate::plan::crash_model::Trigger;
 use crate::plan::{Fault, FaultKind, Phase, Plan, When};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
@@ -90,7 +91,7 @@ fn incarnations_to_search(plan: &Plan, node: NodeId, trigger: When) -> Vec<Life>
     match trigger {
         // The trigger is a step already.
         When::Step { .. } => Vec::new(),
-        When::Operation { life, .. } | When::Poll { life, .. } => vec![life],
+        When::Operation { life, .. } | When::Result { life, .. } | When::Poll { life, .. } => vec![life],
         When::Time { .. } => {
             // Each crash of the node ends one incarnation, so N crashes end the first N.
             let crash_count = plan.faults.iter().filter(|fault| is_crash_of(fault, node)).count();
@@ -136,21 +137,19 @@ pub(super) fn with_shifted_triggers(plan: &Plan, run: &CandidateResult) -> Vec<P
     for (index, fault) in plan.faults.iter().enumerate() {
         let Some(awaited_event) = plan.trigger(fault) else { continue };
         let lower_counts = (1..awaited_event.count).rev().take(MAX_SHIFT as usize);
-        candidates.extend(lower_counts.map(|count| with_awaited_count(plan, fault, count)));
+        candidates.extend(
+            lower_counts.map(|count| with_awaited_event(plan, index, Trigger { count, ..awaited_event })),
+        );
         candidates.extend(strike_times(fault).map(|at| with_trigger(plan, index, at)));
     }
     candidates.extend((0..plan.faults.len()).filter_map(|index| one_operation_earlier(plan, index)));
     candidates
 }
 
-/// The plan in which a waiting crash strikes at occurrence number `count` of its event.
-fn with_awaited_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
+/// The plan in which the crash at `index` waits for another event.
+fn with_awaited_event(plan: &Plan, index: usize, event: Trigger) -> Plan {
     let mut plan = plan.clone();
-    plan.change_crash_model(|model| {
-        for trigger in model.triggers.iter_mut().filter(|trigger| trigger.fault == crash.id) {
-            trigger.count = count;
-        }
-    });
+    plan.faults[index].trigger = Some(event);
     plan
 }
 
@@ -169,7 +168,9 @@ fn nearby(at: When) -> impl Iterator<Item = When> {
         let mut near = at;
         match &mut near {
             When::Time { .. } => return None,
-            When::Operation { operation: number, .. } | When::Poll { poll: number, .. } => {
+            When::Operation { operation: number, .. }
+            | When::Result { number, .. }
+            | When::Poll { poll: number, .. } => {
                 *number = number.checked_add_signed(shift.into())?;
             }
             When::Step { count, .. } => {

@@ -173,7 +173,7 @@ fn lower_repetitions(
 pub(super) fn lower_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan_with = |count| {
         let mut plan = search.best.clone();
-        plan.change_crash_model(|model| model.recent_replays = count);
+        plan.crashes.recent_replays = count;
         plan
     };
     search.accept_first_failing([0, 1, 2].map(plan_with).into()).map(drop)
@@ -205,7 +205,7 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// The plan with the protection's default configuration, and without the plan's own limits on how many
 /// deviations are tolerated.
 fn with_default_config(plan: &Plan) -> Plan {
-    let mut reset = plan.with_config(plan.protection.vocabulary().config.clone());
+    let mut reset = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
     reset.deviations.clear();
     reset
 }

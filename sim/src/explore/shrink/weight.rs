@@ -64,7 +64,7 @@ fn penalties(plan: &Plan) -> u64 {
         plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
             + plan.faults.iter().zip(0..).filter(|(fault, index)| fault.id.0 != *index).count();
     let triggers: u64 = plan.faults.iter().map(trigger_cost).sum();
-    let replays_after_crash = u64::from(plan.crash_model().recent_replays);
+    let replays_after_crash = u64::from(plan.crashes.recent_replays);
     (ids_out_of_sequence + plan.deviations.len()) as u64 + triggers + replays_after_crash
 }
 
@@ -109,6 +109,6 @@ fn trigger_cost(fault: &Fault) -> u64 {
         When::Step { .. } => 10,
         // An operation that takes effect only in part is slightly harder to follow.
         When::Operation { phase, .. } => 20 + u64::from(phase == Phase::Partly),
-        When::Poll { .. } => 30,
+        When::Result { .. } | When::Poll { .. } => 30,
     }
 }

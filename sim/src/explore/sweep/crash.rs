@@ -48,7 +48,7 @@ impl fmt::Display for SweptCrash {
                 write!(f, "{phase} operation {operation}")?;
             }
             When::Step { step, count, .. } => write!(f, "at step {} {count}", step.id())?,
-            at if let Some(number) = at.result_number() => write!(f, "after result {}", number + 1)?,
+            When::Result { number, .. } => write!(f, "after result {}", number + 1)?,
             When::Time { .. } | When::Poll { .. } => {
                 unreachable!("a sweep strikes at operations, steps and results")
             }
@@ -69,7 +69,7 @@ pub fn struck(plan: &Plan, crashes: &[SweptCrash]) -> Plan {
         let (node, _) = crash.incarnation();
         let survivors = Some(crash.survivors.clone());
         let kind = FaultKind::Crash { node, death: crash.death, down_us: DOWN_US, survivors };
-        plan.faults.push(Fault { id: FaultId(id), at: crash.at, until_us: None, kind });
+        plan.faults.push(Fault::new(FaultId(id), crash.at, kind, None));
     }
     plan
 }

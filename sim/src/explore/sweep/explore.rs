@@ -16,7 +16,7 @@ use super::crash::SweptCrash;
 use super::history::{Findings, History};
 use super::survey::{Survey, first_incarnation, require_complete};
 use super::{Job, Probe, ProbedIncarnation, Runner, Settings, SweepError, Tally};
-use crate::plan::{Death, Plan};
+use crate::plan::{Death, Plan, When};
 use crate::sorted::SortedSet;
 use crate::units::{Life, NodeId};
 use crate::world::disk::State;
@@ -109,7 +109,7 @@ impl Explorer<'_> {
         for (first_point, point) in selected.enumerate() {
             // The disk does not change between a result and the next point, whose recoveries are therefore the same.
             let is_last = points.start as usize + first_point + 1 >= points_in_interval;
-            let is_extended = is_last || point.at.result_number().is_none();
+            let is_extended = is_last || !matches!(point.at, When::Result { .. });
             let root = Branch { first_point, output_digest: 0, history: History::default(), is_extended };
             self.add_branches(0, &root, point, &mut branches);
         }

@@ -51,7 +51,7 @@ impl History {
             let (node, _) = error.incarnation();
             let operations = vec![error.operation];
             let kind = FaultKind::Disk { node, fault: error.fault, operations, skip: 0, count: 1 };
-            plan.faults.push(Fault { id: FaultId(id), at: error.at, until_us: None, kind });
+            plan.faults.push(Fault::new(FaultId(id), error.at, kind, None));
         }
         plan
     }

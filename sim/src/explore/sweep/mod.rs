@@ -28,18 +28,16 @@
 //! crashes are never skipped: every state of every point is run.
 
 mod crash;
-#[doc(hidden)]
 pub mod errors;
 mod explore;
-#[doc(hidden)]
 pub mod history;
 mod survey;
 mod tally;
 
-pub use crate::world::probe::{Point, Probe, ProbedIncarnation};
+pub use crate::world::probe::{Probe, ProbedIncarnation};
 pub use crash::{SweptCrash, struck};
 pub use explore::explore;
-pub use survey::{Survey, SweptNode};
+pub use survey::Survey;
 pub use tally::{Level, SweepFinding, Tally};
 
 use crate::outcome::{Cut, Outcome, Violation};
@@ -81,17 +79,16 @@ impl Default for Settings {
 }
 
 /// What a sweep of `plan` does not test, because the plan lacks one of the current crash rules.
-#[doc(hidden)]
 pub fn exemptions(plan: &Plan) -> Vec<&'static str> {
-    let rules = plan.crash_model();
+    let rules = plan.crashes.legacy;
     let mut exemptions = Vec::new();
-    if !rules.store_note && !plan.protection.is_external() {
+    if rules.unsimulated_note && !plan.protection.is_external() {
         exemptions.push("no fault strikes the note of a store of files (store_note)");
     }
-    if !rules.journal_fence && plan.protection.id() == "guard" {
+    if rules.unfenced_journal && plan.protection.id() == "guard" {
         exemptions.push("a journal opens without its fence and a new marker (journal_fence)");
     }
-    if !rules.fsync_needs_change && plan.profile.disk == DiskProfile::Ordered {
+    if rules.every_fsync_commits && plan.profile.disk == DiskProfile::Ordered {
         exemptions.push("every fsync makes all name changes durable (fsync_needs_change)");
     }
     exemptions
@@ -127,10 +124,6 @@ impl Job {
     }
 
     /// Like [`run`](Self::run), but also returns which attacks and faults reached the program.
-    ///
-    /// # Errors
-    /// [`RunError`].
-    #[doc(hidden)]
     pub fn run_counting(&self, options: RunOptions) -> Result<(JobResult, Tested), RunError> {
         let (outcome, probed) = run_probed(&self.plan, options, self.probe.clone())?;
         let tested = outcome.tested();

@@ -10,7 +10,9 @@ use crate::external::files::operation::Operation;
 use crate::external::system::secrets::masked;
 use crate::ledger::event::{DiagramStep, Event, Observation};
 use crate::units::{Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::Encode;
 use serde_json::Value;
 use std::fmt;
 use std::process::ExitStatus;
@@ -206,7 +208,7 @@ impl Encode for ProgramEvent {
     }
 }
 
-impl observe::Event for ProgramEvent {
+impl groundhog_engine::internal::host::observe::Event for ProgramEvent {
     fn kind(&self) -> u8 {
         let (kind, _) = self.kind_and_word();
         kind

@@ -102,9 +102,6 @@ pub enum SetupError {
 impl ExternalProgram {
     /// Resolves a command. The program runs in another directory, so arguments that name existing paths
     /// become absolute when it is installed.
-    ///
-    /// # Errors
-    /// [`SetupError::NotFound`].
     pub fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, SetupError> {
         Ok(Self {
             command_line: CommandLine::new(name, arguments).map_err(SetupError::NotFound)?,
@@ -126,7 +123,7 @@ impl ExternalProgram {
     ///
     /// # Errors
     /// If `words` is empty, or no argument of the program has `{port}`.
-    pub fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
+    pub(crate) fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
         let server = Server::new(words)?;
         if !self.uses_port(0) {
             return Err(SetupError::Server(
@@ -192,7 +189,6 @@ impl ExternalProgram {
     }
 
     /// What the request file may have got wrong.
-    #[doc(hidden)]
     pub fn http_warnings(&self) -> &[String] {
         self.http.as_ref().map_or(&[], |file| &file.warnings)
     }

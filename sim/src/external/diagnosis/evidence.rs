@@ -8,7 +8,7 @@ use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
 use crate::outcome::Outcome;
 use crate::plan::Action;
-use crate::program::attacks::Attack;
+use crate::program::Act;
 use crate::program::prelude::*;
 use crate::program::survey::cause::describe_forgetting;
 use crate::units::FaultId;
@@ -98,13 +98,11 @@ pub struct Diagnosis {
 
 impl Diagnosis {
     /// Some answers and some output of an HTTP service, if its `acted` has not matched in the run.
-    #[doc(hidden)]
     pub fn unmatched_sample(&self) -> &[String] {
         &self.unmatched_sample
     }
 
     /// The sentences about the message that hold whatever the cause.
-    #[doc(hidden)]
     pub fn describe_message(&self) -> Vec<String> {
         self.shared_key.iter().chain(&self.repetition).chain(&self.story).chain(&self.wrap).cloned().collect()
     }
@@ -136,7 +134,6 @@ impl Diagnosis {
     }
 
     /// Runs small experiments, and returns a sentence if they show that the id expired or was evicted.
-    #[doc(hidden)]
     pub fn test_forgetting(&self, plan: &Plan, stop: &Arc<AtomicBool>) -> Option<String> {
         let incident = self.incident?;
         if incident.is_overlap() || self.blames_race_or_fault() {
@@ -148,7 +145,6 @@ impl Diagnosis {
 
     /// If a newer message overtook the lost one, runs `plan` without the newer messages, and gives `cause` the advice
     /// that this supports.
-    #[doc(hidden)]
     pub fn test_overtaking(&mut self, plan: &Plan, stop: &Arc<AtomicBool>, cause: &mut Vec<String>) {
         let Some(overtaking) = self.overtaking.take() else { return };
         match overtaking.is_cause(plan, stop) {
@@ -193,5 +189,5 @@ pub(super) fn follows_fault(plan: &Plan, outcome: &Outcome, at: SimTime) -> bool
 }
 
 pub(super) fn is_stall(action: &Action) -> bool {
-    matches!(action.act.read(), Ok(Attack::Stall { .. }))
+    matches!(action.act.read(), Ok(Act::Stall { .. }))
 }

@@ -16,10 +16,10 @@ pub fn without_later_actions(plan: &Plan, limit_us: u64) -> Plan {
     let mut plan = plan.clone();
     plan.actions.retain(|action| action.at_us <= limit_us);
     for action in &mut plan.actions {
-        let Some(last) = (limit_us - action.at_us).checked_div(action.act.number("every_us")) else {
+        let Some(last) = (limit_us - action.at_us).checked_div(action.act.common().every_us) else {
             continue;
         };
-        if last + 1 < action.act.number("count") {
+        if last + 1 < action.act.common().count {
             action.act.change(|fields: &mut Map<String, Value>| fields["count"] = (last + 1).into());
         }
     }

@@ -11,7 +11,7 @@ use crate::figures::{Figure, Shape};
 use crate::invariants::Explanation;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Action, Death, Entry, Fault, FaultKind, Plan, When};
-use crate::program::attacks::{Attack, ReplaySelection};
+use crate::program::attacks::ReplaySelection;
 use crate::program::service::{horizon_ms, may_forget};
 use crate::program::{Accepted, Act, Burst, CHALLENGE, Judge, LostRetry};
 use crate::units::{ActionId, FaultId, MessageId, REPLAYED};
@@ -168,14 +168,14 @@ impl<'a> Experiments<'a> {
         let LostRetry { message, at, packet, .. } = *self.retry;
         let mut plan = self.start.clone();
         self.add_action(&mut plan, self.cut_us, &Act::Replay(packet));
-        let retry = Attack::Retry { to: packet.to, after_us: self.interval_us };
+        let retry = Act::Retry { to: packet.to, after_us: self.interval_us };
         for _ in 0..DUPLICATED {
             self.add_action(&mut plan, self.cut_us, &retry);
         }
         let action = self.add_messages(&mut plan, self.cut_us, count);
         let replay_us = self.cut_us + self.interval_us * u64::from(count);
         let selection = ReplaySelection { latest: DUPLICATED, older: false, altered: false };
-        self.add_action(&mut plan, replay_us, &Attack::ReplayAccepted(selection));
+        self.add_action(&mut plan, replay_us, &Act::ReplayAccepted(selection));
         plan.actions.last_mut().expect("an action was just added").node = packet.to;
         let Some(record) = self.finish(plan, replay_us, stop) else { return Judgement::Unknown };
         if record.has_accepted(message) {
@@ -229,7 +229,7 @@ impl<'a> Experiments<'a> {
         // A power failure could undo a write that has landed.
         let death = Death::Process;
         let kind = FaultKind::Crash { node: self.retry.packet.to, death, down_us: 1, survivors: None };
-        plan.faults.push(Fault { id, at: When::Time { us: self.cut_us }, kind, until_us: None });
+        plan.faults.push(Fault::new(id, When::Time { us: self.cut_us }, kind, None));
         let record = self.finish(plan, self.cut_us + self.restart_wait_us(), stop);
         record.is_some_and(|record| record.has_accepted(self.retry.message))
     }
@@ -253,7 +253,7 @@ impl<'a> Experiments<'a> {
     }
 
     fn add_messages(&self, plan: &mut Plan, at_us: u64, count: u32) -> ActionId {
-        let burst = Burst { to: self.retry.packet.to, count, every_us: self.interval_us, bytes: 16 };
+        let burst = Burst::new(self.retry.packet.to, count, self.interval_us, 16);
         self.add_action(plan, at_us, &Act::Send(burst))
     }
 

@@ -63,7 +63,7 @@ pub enum GateFault {
 /// These faults as entries of a script.
 pub static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     EntryKind::faults::<GateFault>(|example| {
-        let name = example.fields()["kind"].as_str().expect("the tag is a string").to_owned();
+        let name = example.common().kind.clone();
         (name, Role::Fault { lasts: true })
     })
 });

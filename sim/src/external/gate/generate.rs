@@ -9,7 +9,7 @@ use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::{can_be_positive, sample, server_count};
 use crate::plan::keys::program::{EXEC, GUARANTEE, LOAD, SERVER, ServerKeys};
 use crate::plan::{Action, Dice, Draft, Draw, Entry, FaultKind, Key, When};
-use crate::program::attacks::{Attack, ReplaySelection};
+use crate::program::attacks::ReplaySelection;
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, Burst, add_action};
 use crate::units::NodeId;
@@ -58,7 +58,7 @@ pub fn add_server(draft: &mut Draft) {
 /// Aims overlapping requests, and the attacks and the faults of `[server]`, at the workload.
 pub fn add_attacks_and_faults(draft: &mut Draft) {
     for (Target { from, to, sent_us }, _) in pick_targets(draft, &EXEC.overlaps) {
-        add_action(draft, sent_us, from, &Attack::Race { to, target: to, after_calls: 0 });
+        add_action(draft, sent_us, from, &Act::Race { to, target: to, after_calls: 0 });
     }
     let Some(server) = draft.server else {
         let mut keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
@@ -100,7 +100,7 @@ fn add_outage(draft: &mut Draft, target: Target, server: NodeId, dice: &mut Dice
     let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
     let fault = GateFault::Outage { node, server_index: pick_server(dice) };
     let from_us = add_lasting_fault(draft, target, fault, dice);
-    add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
+    add_action(draft, from_us + 1, target.to, &Act::ReplayAccepted(REPLAYED_IN_OUTAGE));
     add_race(draft, target, 0, dice);
 }
 
@@ -172,7 +172,7 @@ fn add_race(draft: &mut Draft, Target { from, to, sent_us }: Target, after_calls
     if has_group_scope(draft)
         && let Some(&second_replica) = dice.pick(&draft.neighbours(to))
     {
-        add_action(draft, sent_us, from, &Attack::Race { to, target: second_replica, after_calls });
+        add_action(draft, sent_us, from, &Act::Race { to, target: second_replica, after_calls });
     }
 }
 

@@ -18,16 +18,16 @@ pub fn spread(draft: &mut Draft) {
     let horizon_us = draft.fault_horizon_us();
     let latest_start_us = horizon_us * 8 / 10;
     let deadline_us = horizon_us * 19 / 20;
-    for trigger in draft.triggers.clone() {
-        let fault_index = trigger.fault.0 as usize;
+    for fault_index in 0..draft.faults.len() {
         let fault = &draft.faults[fault_index];
+        let Some(trigger) = fault.trigger else { continue };
         let FaultKind::Crash { node, .. } = fault.kind else { continue };
         // Skip a crash that waits for the recovery from another crash, or is already aimed at steady traffic.
         if trigger.after.is_some() || fault.until_us.is_some() {
             continue;
         }
         // Each crash has its own seeded random stream.
-        let mut dice = draft.dice("exec-crash-start", trigger.fault.0.into());
+        let mut dice = draft.dice("exec-crash-start", fault_index as u64);
         let spans = spans_after_first_packet(draft, node, latest_start_us);
         let Some(span) = dice.pick(&spans) else { continue };
         let start_us = dice.between(*span.start(), *span.end());

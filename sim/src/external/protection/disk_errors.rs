@@ -72,12 +72,7 @@ pub fn adapt(draft: &mut Draft) {
                 && until_us + PACKET_US <= draft.chaos_us
                 && draft.dice("exec-packet-after-error", index as u64).per_mille(FOLLOWED_PER_MILLE)
             {
-                add_action(
-                    draft,
-                    until_us,
-                    sender,
-                    &Act::Send(Burst { to, count: 1, every_us: 0, bytes: 16 }),
-                );
+                add_action(draft, until_us, sender, &Act::Send(Burst::new(to, 1, 0, 16)));
                 until_us += PACKET_US;
             }
             let death = draft.sample_crash_kind(&mut dice);
@@ -89,11 +84,11 @@ pub fn adapt(draft: &mut Draft) {
 /// Starts a fault with a random burst, because a program uses its disk only for a request. Returns the burst's
 /// sender and receiver.
 fn move_to_burst(draft: &mut Draft, index: usize, dice: &mut Dice) -> Option<(NodeId, NodeId)> {
-    let is_burst = |action: &&Action| action.at_us < draft.chaos_us && action.act.number("count") > 0;
+    let is_burst = |action: &&Action| action.at_us < draft.chaos_us && action.act.common().count > 0;
     let bursts = Vec::from_iter(draft.actions.iter().filter(is_burst));
     let burst = dice.pick(&bursts)?;
     let from_us = burst.at_us;
-    let route = (burst.node, NodeId(burst.act.number("to") as u16));
+    let route = (burst.node, burst.act.common().to.expect("a burst has a receiver"));
     let fault = &mut draft.faults[index];
     let When::Time { us: earlier_from_us } = fault.at else { return None };
     fault.until_us = Some((from_us + fault.until_us? - earlier_from_us).min(draft.chaos_us));

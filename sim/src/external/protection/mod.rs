@@ -27,10 +27,12 @@ use crate::metrics::Instrument;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError, Scenario, When};
-use crate::program::attacks::{Attack, after_faults};
+use crate::program::attacks::after_faults;
 use crate::program::plan_fields::{LostReplies, PlanFields};
 use crate::program::prelude::*;
-use crate::program::{Abilities, LostRetriesQuery, REFUSES_AFTER_DISK_ERROR, default_invariants, protected};
+use crate::program::{
+    Abilities, Act, LostRetriesQuery, REFUSES_AFTER_DISK_ERROR, default_invariants, protected,
+};
 use crate::protection::{EXTERNAL_ID, Protected, Protection, Setup, Vocabulary};
 use crate::run::LaterCheck;
 use crate::words::round_time;
@@ -180,11 +182,11 @@ impl Protection for Supervised {
         self.inner.fault_kind_of(act)
     }
 
-    fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
+    fn describe_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
         if let Ok(fault) = json.read::<WorkFault>() {
             return fault.describe();
         }
-        faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
+        faults::describe(plan, json).unwrap_or_else(|| self.inner.describe_fault(plan, fault, json))
     }
 
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
@@ -205,7 +207,7 @@ impl Protection for Supervised {
 
     fn act(&self, world: &mut World, action_index: u32, repetition: u32) {
         self.inner.act(world, action_index, repetition);
-        if let Ok(Attack::Jobs { to, replays }) = world.plan.actions[action_index as usize].act.read()
+        if let Ok(Act::Jobs { to, replays }) = world.plan.actions[action_index as usize].act.read()
             && http::file_with_effects().is_some()
         {
             http::jobs::start(world, action_index, to, replays);
@@ -269,10 +271,10 @@ impl Protection for Supervised {
     }
 
     /// Describes an action for reports. For an attack, adds the ability that the program must declare.
-    fn told(&self, node: NodeId, act: &Entry) -> String {
-        let description = self.inner.told(node, act);
-        let declaration = match act.read::<Attack>() {
-            Ok(Attack::Retry { to, after_us }) if service::is_acknowledged() => {
+    fn describe_action(&self, node: NodeId, act: &Entry) -> String {
+        let description = self.inner.describe_action(node, act);
+        let declaration = match act.read::<Act>() {
+            Ok(Act::Retry { to, after_us }) if service::is_acknowledged() => {
                 let loss = format!("the next acknowledgement of a message from {node} to {to} is lost");
                 if !http::provider::is_late(after_us) {
                     return loss;
@@ -280,15 +282,15 @@ impl Protection for Supervised {
                 return format!("{loss}, and the sender retries {} later", round_time(after_us));
             }
             // The request file has made these declarations.
-            Ok(Attack::Race { .. }) if ExternalProgram::http().is_some() => return description,
-            Ok(Attack::Forge { .. }) if ExternalProgram::http().is_some_and(RequestFile::is_signed) => {
+            Ok(Act::Race { .. }) if ExternalProgram::http().is_some() => return description,
+            Ok(Act::Forge { .. }) if ExternalProgram::http().is_some_and(RequestFile::is_signed) => {
                 return description;
             }
-            Ok(Attack::Forge { .. }) => "authenticates",
-            Ok(Attack::Retry { .. }) => "retries",
-            Ok(Attack::Race { to, target, .. }) if to == target => "concurrent",
-            Ok(Attack::NumberGaps { .. }) => "number_bits",
-            Ok(Attack::Stall { server_index, .. }) => {
+            Ok(Act::Forge { .. }) => "authenticates",
+            Ok(Act::Retry { .. }) => "retries",
+            Ok(Act::Race { to, target, .. }) if to == target => "concurrent",
+            Ok(Act::NumberGaps { .. }) => "number_bits",
+            Ok(Act::Stall { server_index, .. }) => {
                 let name = ExternalProgram::server_name(server_index);
                 return description
                     + &name.map(|name| format!(" (the server is {name})")).unwrap_or_default();

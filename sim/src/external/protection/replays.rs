@@ -4,10 +4,10 @@
 use crate::external::command::settings::sample;
 use crate::plan::keys::program::EXEC;
 use crate::plan::{Draft, FaultKind, When};
-use crate::program::add_action;
+use crate::program::attacks::ReplaySelection;
 use crate::program::attacks::after_faults::add_horizon_replays;
 use crate::program::attacks::generate::{final_replay_count, replay_after_faults};
-use crate::program::attacks::{Attack, ReplaySelection};
+use crate::program::{Act, add_action};
 
 /// The number of each sender's latest packets that are replayed with an unsigned field changed, in every run.
 const ALTERED_REPLAYS: u32 = 2;
@@ -36,7 +36,7 @@ fn replay_after_timed_crashes(draft: &mut Draft, selection: ReplaySelection) {
         // crash at time 0 is skipped too, because no packet has been accepted by then.
         let When::Time { us: crash_us @ 1.. } = fault.at else { continue };
         if draft.server != Some(node) {
-            add_action(draft, crash_us + 1, node, &Attack::ReplayAccepted(selection));
+            add_action(draft, crash_us + 1, node, &Act::ReplayAccepted(selection));
         }
     }
 }

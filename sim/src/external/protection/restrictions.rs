@@ -11,9 +11,8 @@ use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::crash_model::Point;
 use crate::plan::keys::properties::{ExecSupport, NO_CASE_FOLDING, NO_DISK_ERRORS};
 use crate::plan::scenario::WAIT_US;
-use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When, keys};
+use crate::plan::{Death, DiskFault, Fault, FaultKind, Plan, PlanError, Scenario, When};
 use crate::program::Act;
-use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 
 /// Each node needs two processes and five descriptors, in every parallel run.
@@ -25,7 +24,7 @@ const NEEDS_TRACE: &str = "--no-trace supports only process crashes between requ
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let mut enabled = scenario.protection.vocabulary().keys().filter(|key| can_be_positive(scenario, key));
     enabled.find_map(|key| {
-        let reason = match keys::all().find(|properties| properties.key.path == key.path)?.exec {
+        let reason = match key.exec {
             ExecSupport::Never(reason) => reason,
             ExecSupport::IfTraced if !is_traced() => NEEDS_TRACE,
             ExecSupport::IfTraced | ExecSupport::Always => return None,
@@ -78,7 +77,7 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
     )?;
     ensure_in_range("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
     for action in &plan.actions {
-        if let Ok(Attack::Stall { server_index, .. }) = action.act.read() {
+        if let Ok(Act::Stall { server_index, .. }) = action.act.read() {
             faults::check_server_index(format_args!("action {}", action.id.0), server_index)?;
         }
     }

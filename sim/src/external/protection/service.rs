@@ -10,7 +10,6 @@ use crate::plan::keys::CRASHES;
 use crate::plan::keys::program::{GUARANTEE, SERVER};
 use crate::plan::{Draft, Draw, Entry, FaultKind};
 use crate::program::Act;
-use crate::program::attacks::Attack;
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::plan_fields::PlanFields;
 
@@ -69,7 +68,7 @@ pub fn keep_losses_visible(draft: &mut Draft) {
         let is_replay = matches!(action.act.read(), Ok(Act::Replay(_)))
             || matches!(
                 action.act.read(),
-                Ok(Attack::Redirect { .. } | Attack::ReplayAccepted(_) | Attack::Alter { .. })
+                Ok(Act::Redirect { .. } | Act::ReplayAccepted(_) | Act::Alter { .. })
             );
         !is_replay || action.at_us >= faults_end_us
     });
@@ -115,16 +114,16 @@ pub fn sample_work_faults(draft: &Draft) -> Vec<WorkFault> {
 /// that has nothing to alter.
 pub fn adapt_tampering(draft: &mut Draft) {
     if ExternalProgram::http().is_some_and(|file| !file.has_unsigned()) {
-        draft.actions.retain(|action| !matches!(action.act.read(), Ok(Attack::Alter { .. })));
+        draft.actions.retain(|action| !matches!(action.act.read(), Ok(Act::Alter { .. })));
     }
     if !ExternalProgram::http().is_some_and(RequestFile::is_signed) {
         return;
     }
     let mut defects = SignatureDefect::ALL.into_iter().cycle();
     for action in &mut draft.actions {
-        if let Ok(Attack::Forge { to, ahead, order, .. }) = action.act.read() {
+        if let Ok(Act::Forge { to, ahead, order, .. }) = action.act.read() {
             action.act =
-                Entry::of(&Attack::Forge { to, ahead, order, signature: defects.next().unwrap_or_default() });
+                Entry::of(&Act::Forge { to, ahead, order, signature: defects.next().unwrap_or_default() });
         }
     }
 }
@@ -154,8 +153,8 @@ pub fn delay_retries(draft: &mut Draft) {
     let after_us =
         horizon_us.map_or(period_us, |horizon_us| period_us.min(horizon_us - margin_us(horizon_us)));
     for action in &mut draft.actions {
-        if let Ok(Attack::Retry { to, .. }) = action.act.read() {
-            action.act = Entry::of(&Attack::Retry { to, after_us });
+        if let Ok(Act::Retry { to, .. }) = action.act.read() {
+            action.act = Entry::of(&Act::Retry { to, after_us });
         }
     }
 }

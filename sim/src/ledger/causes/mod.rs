@@ -19,8 +19,9 @@ use super::spans::{Attack, FaultSpans, Lifetime, Period, PeriodId, Site};
 use crate::plan::{LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, Lane, MessageId, NodeId, SimTime};
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
+use groundhog_engine::internal::host::observe::CommitEvent;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 //! This follows `docs/reference/journal.md` and shares no logic with the engine.
 
 use crate::ledger::view::RecordImage;
-use groundhog_engine::host::observe::number as append_leb128;
+use groundhog_engine::internal::host::observe::number as append_leb128;
 
 /// LEB128 stores 7 bits per byte, lowest first. This bit is set in every byte of an integer but its last.
 const CONTINUATION_BIT: u8 = 0x80;

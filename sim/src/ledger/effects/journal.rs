@@ -6,10 +6,10 @@
 use super::{Effect, EffectKind, FileVersion, crc32, guard_values};
 use crate::ledger::view::RecordImage;
 use bytes::{Buf, Bytes};
-use groundhog_engine::guard::record::OWN_KEY;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_TEMPORARY};
+use groundhog_engine::internal::guard::record::OWN_KEY;
+use groundhog_engine::internal::store::name::{JOURNAL, JOURNAL_TEMPORARY};
 use rustc_hash::FxBuildHasher;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -37,7 +37,6 @@ pub(crate) fn is_journal(path: &DiskPath) -> bool {
 
 /// The bytes of a journal: `head`, and then blank blocks up to `length`.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct JournalFile {
     pub(crate) head: Bytes,
     pub(crate) length: usize,
@@ -60,7 +59,6 @@ pub(crate) fn hash_of_blocks(bytes: &[u8], first_block: usize) -> u64 {
 
 /// What a correct guard recovers from a journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct JournalImage {
     /// No image is `Absent`.
     records: BTreeMap<RecordName, RecordImage>,

@@ -3,11 +3,10 @@
 use super::journal::{
     BLANK_BLOCK, BLOCK_BYTES, JournalFile, JournalImage, hash_of_blocks, intact_blocks_from,
 };
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::RecordName;
 use std::sync::Arc;
 
 /// The changes since the previous state of a journal, if frames were only appended.
-#[cfg_attr(not(feature = "guard"), allow(dead_code, reason = "only the invariants of the guard read it"))]
 pub(crate) struct Appended {
     pub first_block: usize,
     pub names: Vec<RecordName>,

@@ -2,9 +2,9 @@
 
 use super::{Effect, FileVersion};
 use crate::ledger::view::RecordImage;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::frame;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::record_name;
 
 /// A record as a boot found it when it opened its store.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,8 +28,8 @@ use super::view::RecordImage;
 use crate::plan::DiskOperation;
 use crate::units::{FaultId, Life, SimTime};
 use bytes::Bytes;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::RecordName;
 use std::sync::Arc;
 
 /// Selects one file of a node.

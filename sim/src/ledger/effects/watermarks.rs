@@ -3,7 +3,7 @@
 //! This follows `docs/reference/store.md` and shares no logic with the engine.
 
 use groundhog_engine::host::disk::{DiskAnswer, DiskRequest};
-use groundhog_engine::store::Watermark;
+use groundhog_engine::internal::store::Watermark;
 use groundhog_engine::units::WallMs;
 
 /// The watermarks of one boot.

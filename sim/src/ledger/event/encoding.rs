@@ -6,7 +6,7 @@
 use super::LastStep;
 use crate::plan::{Death, DiskOperation};
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{Encode, number};
+use groundhog_engine::internal::host::observe::{Encode, number};
 
 impl Encode for LastStep {
     fn encode(&self, out: &mut Vec<u8>) {

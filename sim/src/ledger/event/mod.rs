@@ -9,23 +9,22 @@
 //! about itself, and `Seen` holds what the simulator observes outside the engine.
 
 mod encoding;
-mod text;
+pub(crate) mod text;
 
-#[doc(hidden)]
-pub use text::{Copy, MessageSuffix};
+pub(crate) use text::{Copy, MessageSuffix};
 
 use super::actor::Task;
 use super::loss::LossCause;
 use crate::plan::{Death, DiskOperation};
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Encode, Reported, Roles, Step};
+use groundhog_engine::host::observe::{BatchNumber, Reported, Roles, Step};
+use groundhog_engine::internal::host::observe::{CommitEvent, Encode};
 use groundhog_engine::units::WallMs;
 use std::any::Any;
 
 /// How far a commit had come when its node crashed: the last step that the engine reported, the number of the
 /// batch, and how many sender and receiver records it touched.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastStep(pub Step, pub BatchNumber, pub Roles);
 
@@ -169,9 +168,9 @@ pub trait Observation: Reported {
 }
 
 /// The shape of an observation in a sequence diagram.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum DiagramStep<'a> {
     /// Something arrives from another node.
     Arrow { from: NodeId, label: &'a str },
@@ -209,7 +208,6 @@ impl Event<'_> {
     }
 
     /// The number of its kind, including protection-specific kinds. Numbers are unique.
-    #[doc(hidden)]
     #[inline]
     pub fn number(&self) -> u8 {
         // These three variants only wrap another event, and take the number of that event's kind.
@@ -232,7 +230,6 @@ impl Event<'_> {
     }
 
     /// Appends the encoding of the event and its time `at`.
-    #[doc(hidden)]
     #[inline]
     pub fn encode(&self, at: SimTime, out: &mut Vec<u8>) {
         out.push(self.number());

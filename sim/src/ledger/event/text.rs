@@ -3,7 +3,7 @@
 use super::{Event, LastStep};
 use crate::ledger::names::Names;
 use crate::units::{MessageId, REPLAYED};
-use groundhog_engine::host::observe::NodeLookup;
+use groundhog_engine::identity::NodeLookup;
 use std::fmt::{self, Write};
 
 impl Event<'_> {
@@ -115,7 +115,6 @@ impl Event<'_> {
 }
 
 /// Formats an optional message id as the suffix of a timeline line.
-#[doc(hidden)]
 pub struct MessageSuffix(pub Option<MessageId>);
 
 impl fmt::Display for MessageSuffix {
@@ -125,7 +124,6 @@ impl fmt::Display for MessageSuffix {
 }
 
 /// Formats a copy number as the suffix of a timeline line. The original has no suffix.
-#[doc(hidden)]
 pub struct Copy(pub u32);
 
 impl fmt::Display for Copy {

@@ -6,11 +6,11 @@
 //! warm-up.
 
 mod exposure;
-mod fault_size;
+pub(crate) mod fault_size;
 mod restarts;
 mod rising;
 mod size_meter;
-mod tolerance;
+pub(crate) mod tolerance;
 mod troughs;
 mod utilisation;
 
@@ -21,11 +21,11 @@ pub(super) use troughs::keeps_rising;
 
 use super::Meter;
 use super::slices::Slices;
-use crate::compat::metrics::{BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, RISING_GAUGES};
 use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::ledger::mask::event_kinds;
 use crate::ledger::spans::FaultSpans;
+use crate::metrics::stored::{BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, RISING_GAUGES};
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;

@@ -6,11 +6,9 @@ use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::ledger::spans::{CommonFault, FaultSpans};
 use crate::outcome::FaultSpan;
-use crate::plan::traffic::schedule_of;
-use crate::plan::{Action, ClockFault, DiskFault, FaultKind, LinkFault, Plan};
+use crate::plan::{Action, ClockFault, CommonFields, DiskFault, FaultKind, LinkFault, Plan};
 use crate::sorted::SortedMap;
 use crate::units::{ActionId, FaultId, FrameNumber, NodeId, REPLAYED, SimTime};
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -83,28 +81,28 @@ impl SizeMeter {
         let mut planned_flood = 0;
         let mut due_flood = 0;
         for action in plan.actions.iter().filter(|action| action.at_us < plan.quiesce_us) {
-            if !plan.protection.reads_options(&action.act) && schedule_of(action).is_some() {
+            if let CommonFields { schedule: Some(_), to: Some(to), .. } = *action.act.common() {
                 self.plan_clock_offset(plan, action.node);
-                self.plan_clock_offset(plan, NodeId(action.act.number("to") as u16));
+                self.plan_clock_offset(plan, to);
                 continue;
             }
             let is_measured = self.window.contains(&SimTime::from_us(action.at_us));
-            match action.act.fields().get("do").and_then(Value::as_str) {
-                Some("send") => {
+            match action.act.common().kind.as_str() {
+                "send" => {
                     self.exposed.insert(BURST, 0);
                     self.bursts.insert(action.id, OfferedBurst { is_measured, ..OfferedBurst::default() });
                     if is_measured {
-                        self.sizes.plan(Quantity::BurstMessages, action.act.number("count"));
+                        self.sizes.plan(Quantity::BurstMessages, action.act.common().count);
                     }
                 }
-                Some("replay") => _ = self.exposed.insert(REPLAY, 0),
-                Some("reconnect") if is_measured => {
-                    self.sizes.observe(Quantity::OtherLinkFault, action.act.number("after_us"));
+                "replay" => _ = self.exposed.insert(REPLAY, 0),
+                "reconnect" if is_measured => {
+                    self.sizes.observe(Quantity::OtherLinkFault, action.act.common().after_us);
                 }
                 // A flood counts even before the measured time, because the entries that it leaves remain.
-                Some("flood") => {
+                "flood" => {
                     self.exposed.insert(FLOOD, 0);
-                    planned_flood += action.act.number("count");
+                    planned_flood += action.act.common().count;
                     due_flood += repetitions_before(action, self.window.end);
                 }
                 _ => {}
@@ -223,8 +221,8 @@ fn period_quantity(kind: &FaultKind) -> Option<Quantity> {
 /// The number of a repeated action's repetitions that are due before `end`.
 fn repetitions_before(action: &Action, end: SimTime) -> u64 {
     let available_us = end.as_us().saturating_sub(action.at_us);
-    let count = action.act.number("count");
-    match action.act.number("every_us") {
+    let count = action.act.common().count;
+    match action.act.common().every_us {
         0 if available_us > 0 => count,
         every_us => available_us.div_ceil(every_us.max(1)).min(count),
     }

@@ -10,7 +10,6 @@ use crate::units::SimTime;
 const MILLION: u128 = 1_000_000;
 
 /// The most messages that a run of steady traffic may fail to deliver, including those of its warm-up.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Tolerance {
@@ -48,7 +47,7 @@ impl LossLimit {
                 // The number of its messages is not known in advance.
                 return None;
             }
-            planned_messages += u128::from(action.act.number("count"));
+            planned_messages += u128::from(action.act.common().count);
         }
         let share = (planned_messages * u128::from(tolerance.per_million)).div_ceil(MILLION);
         // The plan allows this time for all work that is still queued when its traffic ends.

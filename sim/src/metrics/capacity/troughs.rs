@@ -3,8 +3,8 @@
 //! The backlog is the number of offered messages that are not yet delivered, refused or lost. Bursts raise
 //! its peaks, but only overload keeps raising its troughs.
 
-use crate::compat::metrics::QUARTERS;
 use crate::figures::{Figure, Shape};
+use crate::metrics::stored::QUARTERS;
 use crate::units::SimTime;
 use std::ops::Range;
 

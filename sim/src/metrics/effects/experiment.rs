@@ -7,7 +7,7 @@ use super::delays::{Delays, Latencies};
 use super::recoveries::LOCKOUT;
 use super::summary::FaultEffect;
 use super::without::plan_without;
-use crate::compat::metrics::{REMOVAL_PREFIX, metric_id};
+use crate::metrics::stored::{REMOVAL_PREFIX, metric_id};
 use crate::metrics::{CUSTODY_STALL, Estimate, Measurements, MessageLog, TimeRange};
 use crate::outcome::Outcome;
 use crate::plan::{Dice, Plan};

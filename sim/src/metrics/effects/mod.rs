@@ -6,16 +6,16 @@
 //! A message *meets* a fault if it is in flight while the fault is in effect at its sender, its receiver, a relay or
 //! a link that it uses. That shows what a fault has tested, and never assigns a cost.
 
-mod delays;
-mod experiment;
+pub(crate) mod delays;
+pub(crate) mod experiment;
 pub(crate) mod outages;
-mod recoveries;
-mod summary;
-mod unmet_entries;
+pub(crate) mod recoveries;
+pub(crate) mod summary;
+pub(crate) mod unmet_entries;
 mod without;
 
 pub use delays::Delays;
-pub use experiment::{ConfirmedKinds, Removal, confirm_costs};
+pub use experiment::Removal;
 pub use recoveries::LOCKOUT;
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};
 pub use summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
@@ -83,7 +83,7 @@ impl FaultEffects {
             *last_cost_at = setback.at.max(*last_cost_at);
         }
         let is_lockout = failure.kind == FailureKind::Refused && !failure.is_routine;
-        if fault.is_some() || (is_lockout && self.causes.plan.ending().probes_recovery) {
+        if fault.is_some() || (is_lockout && self.causes.plan.ending.probes_recovery) {
             self.record_outage(message, &journey.trail, fault);
         }
     }

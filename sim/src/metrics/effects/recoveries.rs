@@ -2,8 +2,8 @@
 
 use super::outages::{Outage, Outages};
 use super::summary::FaultEffect;
-use crate::compat::metrics::{effect_name, lockout_figure, recovery_name};
 use crate::ledger::causes::Causes;
+use crate::metrics::stored::{effect_name, lockout_figure, recovery_name};
 use crate::metrics::{Estimate, TimeRange};
 use crate::outcome::Outcome;
 use crate::sorted::SortedMap;
@@ -43,7 +43,7 @@ pub(super) fn report(
         outcome.set_lower_bound(effect_name(kind, "latency"), effect.waiting > 0);
     }
     let Outages { longest_untraced_ns: lockout_ns, has_probes, .. } = outages;
-    if causes.plan.ending().probes_recovery {
+    if causes.plan.ending.probes_recovery {
         outcome.figures.entry(LOCKOUT).or_insert_with(|| lockout_figure(lockout_ns));
     }
     // A node that has left for good is no failure to recover.
@@ -65,7 +65,7 @@ pub(super) fn report(
         ranges.entry(kind).or_default().is_never_served |= has_probes && outage.is_open();
         unseen.push(UnseenRecovery { outage, since, seen_ns });
     }
-    if causes.plan.ending().probes_recovery {
+    if causes.plan.ending.probes_recovery {
         for (kind, range) in ranges {
             outcome.store_range(recovery_name(kind), range);
         }

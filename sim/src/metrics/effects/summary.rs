@@ -1,11 +1,11 @@
 //! Sums up the effect of each kind of fault at the end of a run.
 
 use super::{FaultEffects, UnseenRecovery, recoveries, unmet_entries};
-use crate::compat::metrics::{PERIODS_PREFIX, RECOVERIES_PREFIX, UNMET_ENTRIES, metric_id};
 use crate::figures::{Figure, Shape, Span};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Lifetime, Period, counted_kind};
 use crate::metrics::TIMELINE;
+use crate::metrics::stored::{PERIODS_PREFIX, RECOVERIES_PREFIX, UNMET_ENTRIES, metric_id};
 use crate::outcome::Outcome;
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::{FaultId, SimTime};

@@ -40,7 +40,7 @@ pub(super) fn figure(
     stalled_links: &StalledLinks,
 ) -> Option<Figure> {
     let mut rows = BTreeMap::new();
-    for (trace, index) in causes.plan.extensions().script.iter().zip(0..) {
+    for (trace, index) in causes.plan.script.iter().zip(0..) {
         let periods = if trace.actions.is_empty() && trace.clocks == 0 {
             let struck = trace.faults.iter().filter(|fault| !idle_faults.contains(fault));
             Vec::from_iter(struck.filter_map(|fault| causes.spans.of_fault(*fault)))
@@ -72,7 +72,7 @@ pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
     let measured = outcome.measurements();
     let mut notes = Vec::new();
     for (index, frames) in measured.unmet_entries.into_iter().flatten() {
-        let Some(trace) = plan.extensions().script.get(*index as usize) else { continue };
+        let Some(trace) = plan.script.get(*index as usize) else { continue };
         let kind = match trace.faults.first().and_then(|id| plan.faults.iter().find(|fault| fault.id == *id))
         {
             Some(fault) => counted_kind(plan, fault),

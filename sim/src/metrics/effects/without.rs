@@ -26,7 +26,7 @@ pub(crate) fn plan_without(original: &Plan, kinds: &[&str]) -> Option<Plan> {
         }
     }
     if is_removed(Attack::REPLAY.kind) {
-        plan.change_crash_model(|model| model.recent_replays = 0);
+        plan.crashes.recent_replays = 0;
     }
     if is_removed(FULL_DISK) {
         plan.profile.disk_capacity_bytes = 0;

@@ -2,8 +2,8 @@
 //! end of a run without a record of each.
 
 use super::{Stage, StageTimes, TimeSpent};
-use crate::compat::metrics::stages_figure;
 use crate::figures::{ByName, Figure};
+use crate::metrics::stored::stages_figure;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

@@ -7,7 +7,6 @@ use crate::units::{FrameNumber, NodeId, SimTime};
 
 /// Something that happens to any copy of a message.
 #[derive(Clone, Copy)]
-#[cfg_attr(not(feature = "streams"), expect(dead_code))]
 pub(crate) enum Move {
     Queued {
         ends: Ends,

@@ -120,7 +120,7 @@ impl Plan {
                     ensure(crashed == node, location, problem)?;
                 }
             }
-            When::Poll { .. } => {}
+            When::Result { .. } | When::Poll { .. } => {}
         }
         // Every start other than a time counts events in one boot of one node.
         match fault.at.life() {

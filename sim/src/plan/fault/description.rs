@@ -11,10 +11,9 @@ use crate::words::time;
 
 impl Plan {
     /// Describes a fault.
-    #[doc(hidden)]
     pub fn describe_fault(&self, fault: &Fault) -> FaultDescription {
         // The protection describes its own kinds of fault.
-        fault.kind.describe(|own| self.protection.told_fault(self, fault, own))
+        fault.kind.describe(|own| self.protection.describe_fault(self, fault, own))
     }
 }
 

@@ -50,10 +50,13 @@ impl From<&DiskRequest> for DiskOperation {
     fn from(request: &DiskRequest) -> Self {
         match request {
             DiskRequest::Create { .. } => Self::Create,
-            DiskRequest::Open { .. } => Self::Open,
-            DiskRequest::Write { .. } => Self::Write,
-            DiskRequest::Flush { .. } => Self::Flush,
-            DiskRequest::Read { .. } => Self::Read,
+            DiskRequest::OpenWith { options, .. } if options.may_create() || options.truncate => Self::Create,
+            DiskRequest::Open { .. } | DiskRequest::OpenWith { .. } => Self::Open,
+            DiskRequest::Write { .. } | DiskRequest::Append { .. } | DiskRequest::SetLen { .. } => {
+                Self::Write
+            }
+            DiskRequest::Flush { .. } | DiskRequest::FlushData { .. } => Self::Flush,
+            DiskRequest::Read { .. } | DiskRequest::ReadAt { .. } => Self::Read,
             DiskRequest::Length { .. } => Self::Length,
             DiskRequest::Rename { .. } => Self::Rename,
             DiskRequest::Remove { .. } => Self::Remove,

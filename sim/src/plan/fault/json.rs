@@ -12,8 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Rejects a fault whose kind is not one of the protection's `own_kinds`. `fault` is the JSON of a
 /// [`FaultKind::Own`], so its kind is not built in.
 pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -> Result<(), PlanError> {
-    let fields = fault.fields();
-    let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();
+    let kind = fault.common().kind.as_str();
     if own_kinds.contains(&kind) {
         return Ok(());
     }
@@ -46,5 +45,23 @@ impl<'de> Deserialize<'de> for FaultKind {
             return Self::deserialize(fields).or_else(with_defaults).map_err(serde::de::Error::custom);
         }
         Ok(Self::Own(entry))
+    }
+}
+
+/// The format has no field for the number of a result, and stores it as a poll that no run reaches.
+pub(super) mod result_as_poll {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    const FIRST_RESULT: u64 = 1_000_000_000_000;
+
+    pub fn serialize<S: Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_u64(FIRST_RESULT + number)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+        u64::deserialize(deserializer)?
+            .checked_sub(FIRST_RESULT)
+            .ok_or_else(|| D::Error::custom("it is a poll"))
     }
 }

@@ -4,10 +4,10 @@
 //! value applies. Generators call these methods of [`Draft`] wherever they limit a value.
 
 use super::{Draft, Span};
+use crate::plan::keys::example_value;
 use crate::plan::keys::properties::Topology;
-use crate::plan::keys::{Properties, example_value};
 use crate::plan::series::Series;
-use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
+use crate::plan::{Adjustment, Dice, Draw, Key, Scenario, Section};
 use std::sync::PoisonError;
 
 /// The remedy for anything that does not fit into the period with faults.
@@ -48,7 +48,13 @@ impl Draft {
     /// Reports that `applied` is used instead of the value that the scenario gives for `key`. Does nothing if
     /// the two are equal or the scenario does not set the key. `remedy` tells the user which key lifts the
     /// limit.
-    pub fn report_adjustment<T: TryInto<i64>>(&self, key: &Key, requested: T, applied: T, remedy: &str) {
+    pub(crate) fn report_adjustment<T: TryInto<i64>>(
+        &self,
+        key: &Key,
+        requested: T,
+        applied: T,
+        remedy: &str,
+    ) {
         if self.scenario.draws.contains_key(key.path) {
             self.report_change(key.path, requested, applied, remedy);
         }
@@ -159,15 +165,15 @@ impl Draft {
         }
     }
 
-    /// Reports the keys of these sections whose [`needs`](Properties::needs) are not met.
-    pub(crate) fn check_dependencies(&self, sections: &[&[Properties]]) {
+    /// Reports the keys of these sections whose [`needs`](Key::needs) are not met.
+    pub(crate) fn check_dependencies(&self, sections: &[Section]) {
         let series = Series::all(&self.scenario);
-        for Properties { key, needs, also_needs, .. } in sections.iter().copied().flatten() {
+        for key in sections.iter().flat_map(|section| section.keys) {
             let is_set = self.scenario.draws.contains_key(key.path);
             if !is_set || series.iter().any(|series| series.lasts_by(key)) {
                 continue;
             }
-            for any_of in [needs, also_needs].into_iter().filter(|any_of| !any_of.is_empty()) {
+            for any_of in [key.needs, key.also_needs].into_iter().filter(|any_of| !any_of.is_empty()) {
                 self.check_dependency(&[key.path], &Vec::from_iter(any_of.iter().map(|key| key.path)));
             }
         }
@@ -181,16 +187,16 @@ impl Draft {
     }
 
     /// Reports the keys of these sections that need hubs, if there are none.
-    pub(crate) fn check_hubs(&self, sections: &[&[Properties]]) {
+    pub(crate) fn check_hubs(&self, sections: &[Section]) {
         if self.hubs.is_empty() {
             self.report_unused_for(Topology::Hubs, sections, "set links.hubs=1, and use no ring");
         }
     }
 
     /// Reports the keys of these sections that need `topology`, which this plan does not have.
-    pub(crate) fn report_unused_for(&self, topology: Topology, sections: &[&[Properties]], remedy: &str) {
-        let unused = sections.iter().copied().flatten().filter(|properties| properties.topology == topology);
-        self.report_unused(&Vec::from_iter(unused.map(|properties| properties.key.path)), remedy);
+    pub(crate) fn report_unused_for(&self, topology: Topology, sections: &[Section], remedy: &str) {
+        let unused = sections.iter().flat_map(|section| section.keys).filter(|key| key.topology == topology);
+        self.report_unused(&Vec::from_iter(unused.map(|key| key.path)), remedy);
     }
 
     /// Reports fault keys whose dependencies are not met. A key that sets the amount of a fault has a `kind`,

@@ -11,7 +11,7 @@ use crate::plan::keys;
 use crate::plan::series::keys::Target;
 use crate::plan::{ClockPlan, FaultKind, NodePlan};
 use crate::units::{EPOCH_MS, NodeId};
-use allowance::{Allowance, MARGIN_MS, TOLERANCE_FIELD};
+use allowance::{Allowance, MARGIN_MS};
 use std::ops::RangeInclusive;
 
 /// The largest error that a key can request: the time from 1970 to the start of a run.
@@ -55,7 +55,7 @@ fn skew_sender(draft: &Draft, sender: &mut NodePlan) {
     if has_fault || sender.clock != ClockPlan::default() {
         return;
     }
-    let skew_ms = draft.config.number(TOLERANCE_FIELD) / SENDER_SKEW_DIVISOR;
+    let skew_ms = draft.config.common().clock_tolerance_ms.unwrap_or(0) / SENDER_SKEW_DIVISOR;
     sender.clock.offset_ms = if draft.seed.is_multiple_of(2) {
         skew_ms.cast_signed()
     } else {

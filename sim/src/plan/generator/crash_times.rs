@@ -35,13 +35,13 @@ struct NodeBursts {
 /// Sets the start and the deadline of each crash that has a trigger. At this stage of generation, a fault's
 /// id is still its index in `draft.faults`.
 pub(super) fn sample(draft: &mut Draft) {
-    if draft.triggers.is_empty() {
+    if draft.faults.iter().all(|fault| fault.trigger.is_none()) {
         return;
     }
     let bursts = bursts_by_node(draft);
     let no_bursts = NodeBursts::default();
-    for trigger in draft.triggers.clone() {
-        let index = trigger.fault.0 as usize;
+    for index in 0..draft.faults.len() {
+        let Some(trigger) = draft.faults[index].trigger else { continue };
         let FaultKind::Crash { node, .. } = draft.faults[index].kind else {
             unreachable!("only a crash has a trigger");
         };
@@ -54,7 +54,7 @@ pub(super) fn sample(draft: &mut Draft) {
             let earlier = &draft.faults[earlier_id.0 as usize];
             (earlier.at, earlier.until_us)
         } else {
-            let mut dice = draft.dice("crash-start", trigger.fault.0.into());
+            let mut dice = draft.dice("crash-start", index as u64);
             let in_burst_us = sample_start_us(trigger, bursts.get(&node).unwrap_or(&no_bursts), &mut dice);
             // Start within the first 80 % of the time in which a crash may strike, and wait for 75 to 90 % of
             // the rest.

@@ -107,15 +107,9 @@ impl Draft {
         self.add_crash(When::Time { us: start_us }, node, crash_kind, dice);
         let crash = self.faults.last_mut().expect("a crash was just added");
         crash.until_us = dice.aim.map(|aim| aim.deadline_us);
-        let fault = crash.id;
-        self.triggers.push(Trigger {
-            fault,
-            on: awaited.point,
-            count: awaited.occurrence,
-            after: earlier_crash,
-            group: None,
-        });
-        fault
+        crash.trigger =
+            Some(Trigger { on: awaited.point, count: awaited.occurrence, after: earlier_crash, group: None });
+        crash.id
     }
 
     /// Adds a crash, and limits its downtime so that the node is back well before any message must be

@@ -13,11 +13,9 @@
 use super::adjust::Effect;
 use super::stalls::LaneBurst;
 use super::work_limit::WorkLimit;
-use crate::plan::crash_model::Trigger;
 use crate::plan::keys::TIME;
 use crate::plan::script::DraftScript;
-use crate::plan::series::Series;
-use crate::plan::series::Steady;
+use crate::plan::series::{Series, Steady};
 use crate::plan::swarm::{Intensity, Levels};
 use crate::plan::traffic;
 use crate::plan::{Action, Adjustment, Dice, Entry, Fault, FaultKind, Key, LinkPlan, Scenario, When};
@@ -74,8 +72,6 @@ pub struct Draft {
     /// The settings that were changed or left unused. Behind a lock because values are sampled through shared
     /// references.
     pub(super) adjustments: Mutex<Vec<Adjustment>>,
-    /// For each crash in `faults` that waits for an event, the event that it waits for.
-    pub(crate) triggers: Vec<Trigger>,
     /// The steady traffic, if the scenario has any. Faults and bursts are aimed at it.
     pub(crate) steady: Option<Steady>,
     /// The messages of `traffic.log`.
@@ -143,18 +139,18 @@ impl Draft {
     }
 
     /// Returns `count` random streams for one purpose.
-    pub fn random_streams(&self, count: u64, purpose: &str) -> Vec<Dice> {
+    pub(crate) fn random_streams(&self, count: u64, purpose: &str) -> Vec<Dice> {
         self.work_limit.check_occurrences(count);
         (0..count).map(|index| self.dice(purpose, index)).collect()
     }
 
     /// The swarm intensity, in this seed, of the kind of fault that a key controls.
-    pub fn intensity(&self, key: &Key) -> Intensity {
+    pub(crate) fn intensity(&self, key: &Key) -> Intensity {
         Intensity::for_key(&self.levels, key)
     }
 
     /// The number of faults of one kind in this seed, after swarm scaling.
-    pub fn fault_count(&self, key: &Key, purpose: &str) -> u64 {
+    pub(crate) fn fault_count(&self, key: &Key, purpose: &str) -> u64 {
         self.intensity(key).count(self.count(key, purpose))
     }
 
@@ -168,12 +164,12 @@ impl Draft {
     /// Adds a fault. Faults get their final ids at the end, in order of start.
     pub fn fault(&mut self, at: When, until_us: Option<u64>, kind: FaultKind) {
         let id = FaultId(u32::try_from(self.faults.len()).expect("a plan holds fewer than 2^32 faults"));
-        self.faults.push(Fault { id, at, until_us, kind });
+        self.faults.push(Fault::new(id, at, kind, until_us));
         self.work_limit.check_faults(self.faults.len());
     }
 
     /// Adds a fault that lasts for `span`.
-    pub fn fault_within(&mut self, span: Span, kind: FaultKind) {
+    pub(crate) fn fault_within(&mut self, span: Span, kind: FaultKind) {
         self.fault(When::Time { us: span.from_us }, Some(span.until_us), kind);
     }
 
@@ -211,7 +207,7 @@ impl Draft {
     }
 
     /// The span of `duration_ms` from `from_us`, moved or shortened to fit into the fault period.
-    pub fn span_from(&self, from_us: u64, duration_ms: u64) -> Span {
+    pub(crate) fn span_from(&self, from_us: u64, duration_ms: u64) -> Span {
         let duration_us = duration_ms.saturating_mul(1_000);
         let mut from_us = from_us.min(self.chaos_us - 1);
         if self.fits_faults() {
@@ -224,7 +220,7 @@ impl Draft {
 
     /// Picks a node that has traffic. For an aimed fault, this is its target. Otherwise the choices are, from
     /// most to least preferred: the server, a hub, the sender of a burst, and any node.
-    pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
+    pub(crate) fn busy_node(&self, dice: &mut Dice) -> NodeId {
         if let Some(node) = dice.aim.and_then(|aim| aim.node) {
             return node;
         }

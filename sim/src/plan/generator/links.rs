@@ -23,7 +23,7 @@ fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
 
 impl Draft {
     /// Links the nodes, and picks the hubs among them.
-    pub fn draw_links(&mut self) {
+    pub(crate) fn draw_links(&mut self) {
         self.hubs = self.sample_hubs();
         let node_count = self.scenario.nodes as u16;
         let ring = (0..node_count).map(|id| sorted_ends(NodeId(id), NodeId((id + 1) % node_count)));
@@ -114,7 +114,7 @@ impl Draft {
 
     /// Samples a *thin* share: one that must stay well below 1,000 per 1,000, such as frame loss. Swarm
     /// testing multiplies it, but does not raise it above 500.
-    pub fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
+    pub(crate) fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
         self.intensity(key).thin_share(self.roll(key, dice)) as u16
     }
 
@@ -155,7 +155,7 @@ impl Draft {
     }
 
     /// Picks a node other than `node` uniformly.
-    pub fn other_than(&self, node: NodeId, dice: &mut Dice) -> NodeId {
+    pub(crate) fn other_than(&self, node: NodeId, dice: &mut Dice) -> NodeId {
         let nodes = u64::from(self.scenario.nodes);
         let step = 1 + dice.below(nodes - 1);
         NodeId(((u64::from(node.0) + step) % nodes) as u16)

@@ -32,9 +32,9 @@ pub(crate) use stalls::LaneBurst;
 use super::check::MAX_RUN_US;
 use super::crash_model::CrashModel;
 use super::ending::Ending;
-use super::script::{DraftScript, Script};
+use super::script::DraftScript;
 use super::swarm::{self, Levels};
-use super::{Action, Dice, Entry, Extensions, Fault, Plan, PlanError, Scenario, When};
+use super::{Action, Dice, Entry, Fault, Plan, PlanError, Scenario, When};
 use crate::plan::{keys, traffic};
 use crate::sorted::SharedSort;
 use crate::units::{ActionId, NodeId};
@@ -44,7 +44,7 @@ use work_limit::WorkLimit;
 impl Draft {
     /// Adds crashes, disk faults and link faults. They target existing links, traffic and hubs, so generate
     /// those first.
-    pub fn draw_faults(&mut self) {
+    pub(crate) fn draw_faults(&mut self) {
         self.check_hubs(keys::SHARED);
         crashes::add_faults(self);
         disks::add_faults(self);
@@ -74,7 +74,6 @@ pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
 ///
 /// # Panics
 /// As [`generate`].
-#[doc(hidden)]
 pub fn generate_within(scenario: &Scenario, seed: u64, max_steps: u64) -> Option<Plan> {
     WorkLimit::enforce(max_steps, |limit| generate_with_limit(scenario, seed, |_| Levels::default(), limit))
         .ok()
@@ -88,7 +87,6 @@ pub fn generate_within(scenario: &Scenario, seed: u64, max_steps: u64) -> Option
 ///
 /// # Panics
 /// As [`generate`].
-#[doc(hidden)]
 pub fn generate_checked(scenario: &Scenario, seed: u64, with_swarm: bool) -> Result<Plan, PlanError> {
     let levels =
         |scenario: &Scenario| if with_swarm { swarm::levels(scenario, seed) } else { Levels::default() };
@@ -116,7 +114,7 @@ fn generate_with_limit(
     let plan = generate_avoiding(scenario, seed, levels, work_limit, Vec::new());
     // The seed picks the receiver, and may pick a node that the script sets against it. Only a seed for which
     // that is invalid picks again, so that the others keep their plans.
-    let opponents = Script::of(scenario).numbered_beside_receiver();
+    let opponents = scenario.script.numbered_beside_receiver();
     let is_receiver = |node: &NodeId| traffic::receiver(&plan) == Some(*node);
     if opponents.iter().any(is_receiver) && plan.invalid_entry().is_some() {
         return generate_avoiding(scenario, seed, |_| plan.swarm, WorkLimit::none(), opponents);
@@ -169,7 +167,6 @@ fn empty_draft(scenario: Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> 
         faults: Vec::new(),
         uses_down_time: false,
         adjustments: Mutex::default(),
-        triggers: Vec::new(),
         steady: None,
         log: Vec::new(),
         avoided_hubs: Vec::new(),
@@ -188,12 +185,9 @@ fn finish(mut draft: Draft) -> Plan {
     let profile = machines::sample_profile(&draft);
     let disk_model = disk_model::sample(&draft);
     let processor_model = disk_model::sample_processor(&draft);
-    // Choose when the wait for each trigger starts and ends. The crash rules hold the triggers, and the
-    // number of recently accepted packets that are replayed to a node after its crash.
     crash_times::sample(&mut draft);
-    let triggers = std::mem::take(&mut draft.triggers);
-    let crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers));
-    let ending = Some(Ending::sample(&draft));
+    let crashes = CrashModel { recent_replays: crashes::recent_replays(&draft), ..CrashModel::default() };
+    let ending = Ending::sample(&draft);
     report_unused_keys(&draft);
     let adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner);
 
@@ -206,17 +200,9 @@ fn finish(mut draft: Draft) -> Plan {
     let scale_ceiling =
         |(id, ceiling): (&String, &u64)| (id.clone(), swarm::scale_ceiling(&scenario, &levels, *ceiling));
     let mut plan = Plan {
-        format: super::FORMAT,
-        groundhog: env!("CARGO_PKG_VERSION").to_owned(),
-        scenario: scenario.name.clone(),
         seed,
         schedule_seed: Dice::new(seed, "schedule", 0).bits(),
-        bugs: Vec::new(),
         crypto: Dice::new(seed, "crypto", 0).weighted(&scenario.crypto),
-        profile,
-        protection: scenario.protection,
-        shows: None,
-        regression: None,
         config: draft.config,
         nodes,
         links: draft.links,
@@ -227,17 +213,15 @@ fn finish(mut draft: Draft) -> Plan {
         deviations: scenario.deviations.iter().map(scale_ceiling).collect(),
         swarm: levels,
         own: draft.own,
-    };
-    plan.set_extensions(Extensions {
         disk_model,
         processor_model,
-        crash_model,
+        crashes,
         ending,
-        adjustments,
+        adjusted: adjustments,
         script,
         log: draft.log,
-        is_fixed: false,
-    });
+        ..Plan::new(&scenario.name, scenario.protection, profile)
+    };
     plan.renumber_faults();
     // Lengthen the run if the nodes may still be working at its end.
     let work_finished_us = plan.protection.at_rest_us(&plan);

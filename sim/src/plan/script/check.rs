@@ -18,6 +18,12 @@ pub struct ScriptError {
     pub problem: String,
 }
 
+/// A key of the scenario, or a field of the entry at an index.
+enum Varied {
+    Key(&'static str),
+    Field(usize, &'static str),
+}
+
 impl Script {
     /// Validates the script of `scenario`, with both ends of each range and each word of a choice.
     ///
@@ -33,8 +39,14 @@ impl Script {
         let varied = self.varied_values(scenario);
         let mut pinned = scenario.clone();
         for round in 0..varied.iter().map(|(_, values)| values.len()).max().unwrap_or(1) {
-            for (path, values) in &varied {
-                pinned.draws.insert(path, Draw::Fixed(values[round % values.len()]));
+            for (place, values) in &varied {
+                let value = Draw::Fixed(values[round % values.len()]);
+                match *place {
+                    Varied::Key(path) => _ = pinned.draws.insert(path, value),
+                    Varied::Field(index, name) => {
+                        _ = pinned.script.entries[index].values.insert(name, vec![value])
+                    }
+                }
             }
             // A plan that its random parts make too large is rejected when it is run.
             if let Some(error) = generate_within(&pinned, 0, u64::MAX).and_then(|plan| plan.invalid_entry()) {
@@ -44,19 +56,19 @@ impl Script {
         Ok(())
     }
 
-    /// The paths that the seed decides and that can make an entry invalid, each with the values to try.
-    fn varied_values(&self, scenario: &Scenario) -> Vec<(&'static str, Vec<i64>)> {
+    /// The values that the seed decides and that can make an entry invalid, each with the values to try.
+    fn varied_values(&self, scenario: &Scenario) -> Vec<(Varied, Vec<i64>)> {
         let ends = |draw: &Draw| Vec::from(<[i64; 2]>::from(draw.bounds()));
         let mut varied = Vec::new();
         // An external program may not support a power failure.
         if self.uses(&CRASHES.power_per_mille)
             && scenario.distribution(&CRASHES.power_per_mille).bounds().1 > 0
         {
-            varied.push((CRASHES.power_per_mille.path, vec![1_000]));
+            varied.push((Varied::Key(CRASHES.power_per_mille.path), vec![1_000]));
         }
         for key in [&TRAFFIC.senders, &LINKS.channels] {
             if let Some(draw @ (Draw::Between(..) | Draw::OneOf(_))) = scenario.draws.get(key.path) {
-                varied.push((key.path, ends(draw)));
+                varied.push((Varied::Key(key.path), ends(draw)));
             }
         }
         for (index, entry) in self.entries.iter().enumerate() {
@@ -68,7 +80,7 @@ impl Script {
                     (Some([draw @ (Draw::Between(..) | Draw::OneOf(_))]), _) => ends(draw),
                     _ => continue,
                 };
-                varied.push((field.key(index).path, values));
+                varied.push((Varied::Field(index, &field.name), values));
             }
         }
         varied
@@ -141,7 +153,7 @@ impl ScriptEntry {
 impl Plan {
     /// The first entry that makes this plan invalid. `None` if the plan is valid, or invalid without its script.
     pub(in crate::plan) fn invalid_entry(&self) -> Option<ScriptError> {
-        let traces = &self.extensions().script;
+        let traces = &self.script;
         for (index, trace) in traces.iter().enumerate() {
             if let Some(problem) = trace.problem.clone() {
                 return Some(ScriptError { index, problem });

@@ -74,7 +74,7 @@ fn scripted_actions(sampled: &Sampled) -> impl Iterator<Item = Action> {
 
 impl DraftScript {
     pub fn new(scenario: &Scenario) -> Self {
-        let source = Script::of(scenario);
+        let source = scenario.script.clone();
         let deadline_us = source.deadline_us(scenario);
         Self { source, pending: Vec::new(), traces: Vec::new(), size: ScriptSize::default(), deadline_us }
     }
@@ -233,7 +233,7 @@ impl Draft {
             let fault = self.add_scripted_fault(sampled, values, repetition, until_us);
             if let Some(on) = point {
                 let count = read(&sampled.values, "count").unwrap_or(1);
-                self.triggers.push(Trigger { fault, on, count, after: None, group });
+                self.faults[fault.0 as usize].trigger = Some(Trigger { on, count, after: None, group });
             }
         }
     }

@@ -51,6 +51,15 @@ pub struct EntryKind {
     pub(crate) implies: Vec<(&'static Key, i64)>,
 }
 
+/// The kinds of one protection have distinct names.
+impl PartialEq for EntryKind {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for EntryKind {}
+
 /// What an entry becomes in a plan.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -15,7 +15,6 @@ mod schema;
 mod timing;
 mod trace;
 
-pub use check::ScriptError;
 pub use field::{Field, FieldType, Omitted};
 pub(crate) use generate::DraftScript;
 pub(crate) use kind::{COMMON_KINDS, fill_defaults};
@@ -43,14 +42,14 @@ pub const REPEAT: &str = "repeat";
 pub const REPEAT_EVERY: &str = "repeat_every_us";
 
 /// The entries of a scenario's script.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Script {
     pub entries: Vec<ScriptEntry>,
 }
 
 /// One entry, before the seed has decided its ranges and choices.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ScriptEntry {
     pub kind: &'static EntryKind,
@@ -98,6 +97,19 @@ impl Script {
         self.entries.iter().flat_map(|entry| &entry.kind.uses).any(|used| used.path == key.path)
     }
 
+    /// Whether the seed decides a value or picks from a choice of nodes.
+    pub fn is_sampled(&self) -> bool {
+        self.entries.iter().any(|entry| {
+            entry.values.values().flatten().any(|draw| !matches!(draw, Draw::Fixed(_)))
+                || entry.nodes.values().flatten().any(|choice| !matches!(choice, NodeChoice::Named(_)))
+        })
+    }
+
+    pub(super) fn value(&self, path: &str) -> Option<&Draw> {
+        let (index, field) = path.strip_prefix(SECTION)?.strip_prefix('.')?.split_once('.')?;
+        self.entries.get(index.parse::<usize>().ok()?)?.values.get(field)?.first()
+    }
+
     /// The numeric field with a path such as `script.4.down_us`, as a key of the scenario.
     pub fn key(&self, wanted: &str) -> Option<&'static Key> {
         self.entries.iter().enumerate().find_map(|(index, entry)| {
@@ -109,7 +121,7 @@ impl Script {
     /// Makes this the script of `scenario`, and changes the defaults of the keys that it affects. Its sends
     /// replace the random load, unless `keeps_load` is true.
     pub fn add_to(&self, scenario: &mut Scenario, keeps_load: bool) {
-        self.store(scenario);
+        scenario.script.clone_from(self);
         let implied = self.entries.iter().flat_map(|entry| &entry.kind.implies);
         for (key, value) in implied.chain(&scenario.protection.script_defaults()) {
             scenario.draws.entry(key.path).or_insert(Draw::Fixed(*value));

@@ -16,19 +16,19 @@ pub(crate) const INEFFECTIVE: &str = "without-target";
 /// What one entry has become.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct EntryTrace {
+pub struct EntryTrace {
     #[serde(rename = "do")]
-    pub kind: String,
+    pub(crate) kind: String,
     #[serde(skip_serializing_if = "is_default")]
-    pub actions: Vec<ActionId>,
+    pub(crate) actions: Vec<ActionId>,
     #[serde(skip_serializing_if = "is_default")]
-    pub faults: Vec<FaultId>,
+    pub(crate) faults: Vec<FaultId>,
     /// The number of nodes whose clock it has set.
     #[serde(skip_serializing_if = "is_default")]
-    pub clocks: usize,
+    pub(crate) clocks: usize,
     /// Why it cannot be applied. Generation cannot fail, so this makes the plan invalid instead.
     #[serde(skip_serializing_if = "is_default")]
-    pub problem: Option<String>,
+    pub(crate) problem: Option<String>,
 }
 
 impl EntryTrace {
@@ -67,7 +67,7 @@ impl IneffectiveItems {
             index.is_ok_and(|index| self.has_effect.get(index) != Some(&true))
         };
         let mut rows = BTreeMap::new();
-        for (trace, index) in plan.extensions().script.iter().zip(0..) {
+        for (trace, index) in plan.script.iter().zip(0..) {
             let faults = trace.faults.iter().filter(|id| self.faults.contains(id)).count();
             let count = faults + trace.actions.iter().filter(is_ineffective).count();
             if count > 0 {
@@ -86,7 +86,7 @@ impl IneffectiveItems {
 
 impl Plan {
     pub(in crate::plan) fn check_script(&self) -> Result<(), PlanError> {
-        for (index, trace) in self.extensions().script.iter().enumerate() {
+        for (index, trace) in self.script.iter().enumerate() {
             if let Some(problem) = &trace.problem {
                 return Err(PlanError::wrong(format_args!("{SECTION}.{index}"), problem));
             }
@@ -95,31 +95,27 @@ impl Plan {
     }
 
     /// The faults that come from its script.
-    #[doc(hidden)]
     pub fn scripted_faults(&self) -> BTreeSet<FaultId> {
-        self.extensions().script.iter().flat_map(|trace| &trace.faults).copied().collect()
+        self.script.iter().flat_map(|trace| &trace.faults).copied().collect()
     }
 
-    #[doc(hidden)]
     pub fn has_script(&self) -> bool {
-        !self.extensions().script.is_empty()
+        !self.script.is_empty()
     }
 
     pub(crate) fn is_part_of_entry(&self, fault: FaultId, kind: &str) -> bool {
-        self.extensions().script.iter().any(|trace| trace.kind == kind && trace.faults.contains(&fault))
+        self.script.iter().any(|trace| trace.kind == kind && trace.faults.contains(&fault))
     }
 
     /// Whether its script has an entry of this kind.
-    #[doc(hidden)]
     pub fn has_scripted(&self, kind: &str) -> bool {
-        self.extensions().script.iter().any(|trace| trace.kind == kind)
+        self.script.iter().any(|trace| trace.kind == kind)
     }
 
     /// One note for each way in which a run departed from an entry of the script. A run that was cut short has
     /// none.
-    #[doc(hidden)]
     pub fn missed_entries(&self, outcome: &Outcome) -> Vec<Adjustment> {
-        let traces = &self.extensions().script;
+        let traces = &self.script;
         if traces.is_empty() || outcome.cut.is_some() {
             return Vec::new();
         }
@@ -146,11 +142,10 @@ impl Plan {
     }
 
     /// The kind of each entry of the script, and whether any part of that entry struck in a finished run.
-    #[doc(hidden)]
     pub fn struck_entries(&self, outcome: &Outcome) -> Vec<(&str, bool)> {
         let run = FinishedRun::new(self, outcome);
         let mut entries = Vec::new();
-        for (trace, index) in self.extensions().script.iter().zip(0..) {
+        for (trace, index) in self.script.iter().zip(0..) {
             let faults = trace.faults.iter().filter_map(|id| run.faults.get(id));
             let missed = faults.filter(|fault| run.why_never_struck(fault).is_some()).count() as u64;
             let ineffective = run.ineffective_items.get(&index).copied().unwrap_or(0);

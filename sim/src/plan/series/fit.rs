@@ -7,7 +7,6 @@ use super::keys::Target;
 use crate::plan::Scenario;
 use crate::plan::keys::TRAFFIC;
 use crate::plan::keys::properties::Subject;
-use crate::plan::script::Script;
 
 /// The longest that faults may make a run, in microseconds: 30 days.
 pub(super) const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
@@ -79,7 +78,7 @@ pub(super) fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 
 
 /// How long steady traffic is measured, if `duration_us` is requested.
 pub fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
-    let duration_us = Script::of(scenario).measured_us(scenario, duration_us);
+    let duration_us = scenario.script.measured_us(scenario, duration_us);
     needed_duration_us(scenario, duration_us).min(MAX_FITTED_US)
 }
 

@@ -4,7 +4,6 @@
 //! They apply to every series of the section. A macro declares them once per section, so that
 //! `crashes.period_ms` and `disks.period_ms` are separate keys.
 
-use crate::plan::keys::Properties;
 use crate::plan::{Key, Section};
 
 /// The values of a `target` key, in the order of [`Target::ALL`].
@@ -35,7 +34,6 @@ impl Target {
 pub(crate) struct SeriesKeys {
     /// A section that lists only these keys, under the name of the section that they extend.
     pub section: Section,
-    pub properties: &'static [Properties],
     pub period_ms: &'static Key,
     pub target: Option<&'static Key>,
     pub arrivals: Option<&'static Key>,
@@ -76,14 +74,12 @@ macro_rules! series_keys {
         static ALL: &[SeriesKeys] = &[
             $(SeriesKeys {
                 section: $aimed::Keys::SECTION,
-                properties: $aimed::Keys::PROPERTIES,
                 period_ms: &$aimed::KEYS.period_ms,
                 target: Some(&$aimed::KEYS.target),
                 arrivals: Some(&$aimed::KEYS.arrivals),
             },)*
             $(SeriesKeys {
                 section: $unaimed::Keys::SECTION,
-                properties: $unaimed::Keys::PROPERTIES,
                 period_ms: &$unaimed::KEYS.period_ms,
                 target: None,
                 arrivals: None,

@@ -23,17 +23,12 @@ pub use fit::fitted_duration_us;
 pub(crate) use fit::{fitting_spreads_counts, longest_us};
 pub(crate) use limits::conflict;
 
+use super::keys::NETWORK;
 use super::keys::properties::{DurationPart, Subject};
 use super::keys::streams::ADVERSARIES;
-use super::keys::{NETWORK, Properties};
 use super::scenario::COUNT;
 use super::{Key, Scenario};
 use keys::{SeriesKeys, Target};
-use std::sync::LazyLock;
-
-/// The keys whose faults or bursts can be aimed at steady traffic.
-static AIMED: LazyLock<Vec<&Properties>> =
-    LazyLock::new(|| super::keys::all().filter(|properties| properties.aim != Subject::Unplaced).collect());
 
 /// The stored value of an `arrivals` key that is set to `poisson`.
 const POISSON_ARRIVALS: u64 = 1;
@@ -62,12 +57,13 @@ impl<'a> Series<'a> {
         // A key that declares no `aim` counts faults if swarm testing scales it (it has a `kind`) and it has
         // the range of a count. The keys of `[load]` count the workload instead.
         let counts_faults = key.kind.is_some() && key.range == COUNT && !key.path.starts_with("load.");
-        let (subject, duration) = match AIMED.iter().find(|aimed| aimed.key.path == key.path) {
-            Some(aimed) => (aimed.aim, aimed.lasts),
-            None if counts_faults => (Subject::Unplaced, &[][..]),
-            None => return None,
-        };
-        Some(Self { scenario, count_key: key, section_keys, subject, duration })
+        (key.aim != Subject::Unplaced || counts_faults).then_some(Self {
+            scenario,
+            count_key: key,
+            section_keys,
+            subject: key.aim,
+            duration: key.lasts,
+        })
     }
 
     /// Like [`Self::new`], for the key with this path.
@@ -87,25 +83,21 @@ impl<'a> Series<'a> {
     }
 
     /// The key that makes its count a rate.
-    #[doc(hidden)]
     pub const fn period_key(&self) -> &'static Key {
         self.section_keys.period_ms
     }
 
     /// Whether it can occur more than once.
-    #[doc(hidden)]
     pub fn is_repeated(&self) -> bool {
         self.period_ms().is_some() || self.max_count() > 1
     }
 
     /// Whether an occurrence is a replay, which costs no more than a message.
-    #[doc(hidden)]
     pub fn is_replay(&self) -> bool {
         self.count_key.kind.as_ref().is_some_and(|kind| kind.id == "replays")
     }
 
     /// The highest number of occurrences per millisecond, or 0 if the count is per run.
-    #[doc(hidden)]
     pub fn per_ms(&self) -> f64 {
         self.period_ms().map_or(0.0, |period_ms| self.max_count() as f64 / period_ms as f64)
     }

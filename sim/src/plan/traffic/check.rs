@@ -8,9 +8,9 @@ use super::schedule::{Arrivals, Schedule};
 use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::{Action, Plan, PlanError};
 
-/// The action's schedule, or `None` if it has no options or they are not a schedule.
+/// The action's schedule, if it is part of steady traffic.
 pub(crate) fn schedule_of(action: &Action) -> Option<Schedule> {
-    action.act.options().ok().flatten()
+    action.act.common().schedule
 }
 
 /// How many nodes a plan may have beyond the usual limit: two for each sender of steady traffic, which may
@@ -23,18 +23,11 @@ pub(crate) fn extra_nodes(plan: &Plan) -> usize {
 
 /// Validates the schedules of a plan whose protection has accepted it.
 pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
-    // Steady traffic needs metrics. A protection without them may use `options` for something else.
-    let has_metrics = plan.protection.instrument(plan).is_some();
-    if !has_metrics {
-        return Ok(());
-    }
     plan.check_logged_flows()?;
-    // The protection has already validated the options that it reads itself.
-    for action in plan.actions.iter().filter(|action| !plan.protection.reads_options(&action.act)) {
+    for action in &plan.actions {
+        let Some(schedule) = schedule_of(action) else { continue };
         let location = format_args!("options of action {}", action.id.0);
-        let schedule = action.act.options::<Schedule>().map_err(|error| PlanError::wrong(location, error))?;
-        let Some(schedule) = schedule else { continue };
-        let count = action.act.number("count");
+        let count = action.act.common().count;
         ensure(count > 0, location, "only an action with a `count` can have a schedule")?;
         ensure(schedule.duration_us > 0, location, "`duration_us` must be at least 1")?;
         let end_us = action.at_us.saturating_add(schedule.length_us());

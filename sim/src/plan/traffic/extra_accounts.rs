@@ -12,11 +12,10 @@ pub(crate) struct ExtraAccounts {
     by_action: SortedMap<ActionId, (NodeId, Vec<u16>)>,
 }
 
-#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
 impl ExtraAccounts {
     pub fn of(plan: &Plan) -> Self {
         let mut by_action = SortedMap::new();
-        if plan.extensions().log.iter().all(|flow| flow.accounts.is_empty()) {
+        if plan.log.iter().all(|flow| flow.accounts.is_empty()) {
             return Self { by_action };
         }
         for action in &plan.actions {

@@ -8,7 +8,7 @@ use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Effect;
 use crate::plan::series::{self, Steady};
-use crate::plan::{Draft, Entry, Key, Notation, Scenario};
+use crate::plan::{Draft, Key, Notation, Scenario};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
@@ -47,7 +47,8 @@ pub struct Sender {
     pub bytes: u32,
     /// The class that a log gives its messages. Only streams reads classes.
     pub class: Option<Class>,
-    schedule: Schedule,
+    /// When its messages are due.
+    pub schedule: Schedule,
 }
 
 impl Sender {
@@ -56,11 +57,6 @@ impl Sender {
         let mut nodes = Vec::from_iter(senders.iter().map(|sender| sender.node));
         nodes.dedup();
         nodes
-    }
-
-    /// Attaches this sender's schedule to the protection's send action, which must have a `count` field.
-    pub fn scheduled(&self, send: &Entry) -> Entry {
-        send.with_options(&self.schedule)
     }
 }
 
@@ -128,7 +124,7 @@ impl Traffic {
     /// Adds a node for each sender that has something to send. The caller links it to the receiver.
     pub fn add_senders(&self, draft: &mut Draft) -> Vec<Sender> {
         let receiver = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
-        let senders = match Log::of(&draft.scenario) {
+        let senders = match draft.scenario.log.clone() {
             Some(log) => self.add_logged_senders(draft, receiver, &log),
             None => self.add_generated_senders(draft, receiver),
         };

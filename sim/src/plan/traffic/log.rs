@@ -21,7 +21,6 @@ pub const MAX_SENDERS: u64 = 1_000_000;
 const SHARED_NODES: u64 = 1_000;
 
 /// The key of the adjustment that a plan has if its senders share nodes.
-#[doc(hidden)]
 pub const SENDING_NODES: &str = "sending nodes of traffic.log";
 
 /// The number of nodes that send for this many senders.

@@ -12,19 +12,19 @@ use serde::{Deserialize, Serialize};
 /// The messages of one node and class.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LoggedFlow {
+pub struct LoggedFlow {
     /// The [`Schedule::salt`] of its action.
-    pub id: u64,
+    pub(crate) id: u64,
     /// If the action has more messages, the times repeat with this period.
-    pub period_us: u64,
+    pub(crate) period_us: u64,
     /// From the action's `at_us`, ascending.
-    pub times_us: Vec<u64>,
+    pub(crate) times_us: Vec<u64>,
     /// The size of each message, or empty. The action's `bytes` is the upper limit, so that it can be shrunk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub bytes: Vec<u16>,
+    pub(crate) bytes: Vec<u16>,
     /// The number of the node's account that signs each message, or empty if its own signs all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub accounts: Vec<u16>,
+    pub(crate) accounts: Vec<u16>,
 }
 
 impl LoggedFlow {
@@ -42,13 +42,13 @@ impl LoggedFlow {
 impl Plan {
     /// The flow that a schedule plays, if it plays one that exists.
     pub(crate) fn logged_flow(&self, schedule: &Schedule) -> Option<&LoggedFlow> {
-        let flows = &self.extensions().log;
+        let flows = &self.log;
         let index = flows.binary_search_by_key(&schedule.salt, |flow| flow.id).ok()?;
         (schedule.arrivals == Arrivals::Log).then(|| &flows[index])
     }
 
     pub(super) fn check_logged_flows(&self) -> Result<(), PlanError> {
-        let flows = &self.extensions().log;
+        let flows = &self.log;
         ensure(flows.is_sorted_by(|one, next| one.id < next.id), "groundhog_log", "the ids must ascend")?;
         for LoggedFlow { id, period_us, times_us, bytes, accounts } in flows {
             let location = format_args!("groundhog_log {id}");
@@ -64,25 +64,23 @@ impl Plan {
 
     /// Removes the messages of a log that no action sends.
     pub(crate) fn without_unused_log(mut self) -> Self {
-        if self.extensions().log.is_empty() {
+        if self.log.is_empty() {
             return self;
         }
         let mut counts = SortedMap::<u64, u64>::new();
         for action in &self.actions {
             if let Some(schedule) = schedule_of(action) {
                 let count = counts.entry(schedule.salt).or_default();
-                *count = action.act.number("count").max(*count);
+                *count = action.act.common().count.max(*count);
             }
         }
-        self.change_extensions(|extensions| {
-            extensions.log.retain(|flow| counts.contains_key(&flow.id));
-            for flow in &mut extensions.log {
-                let count = counts[&flow.id] as usize;
-                flow.times_us.truncate(count);
-                flow.bytes.truncate(count);
-                flow.accounts.truncate(count);
-            }
-        });
+        self.log.retain(|flow| counts.contains_key(&flow.id));
+        for flow in &mut self.log {
+            let count = counts[&flow.id] as usize;
+            flow.times_us.truncate(count);
+            flow.bytes.truncate(count);
+            flow.accounts.truncate(count);
+        }
         self
     }
 }

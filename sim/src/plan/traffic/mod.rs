@@ -53,19 +53,16 @@ pub(crate) fn used_lease(
     let (send, position) =
         own_actions.find_map(|action| Some((action, schedule_of(action)?.lease_position?)))?;
     let used = i128::from(position).rem_euclid(lease_length.get().into()) as u64;
-    Some((NodeId(send.act.number("to") as u16), used.try_into().ok()?))
+    Some((send.act.common().to?, used.try_into().ok()?))
 }
 
 /// The node that receives a plan's steady traffic, if there is any and its send actions have the field `to`.
-#[doc(hidden)]
 pub fn receiver(plan: &Plan) -> Option<NodeId> {
     let send = plan.actions.iter().find(|action| schedule_of(action).is_some())?;
-    let node = send.act.fields().get("to")?.as_u64()?;
-    u16::try_from(node).ok().map(NodeId)
+    send.act.common().to
 }
 
 /// The time in which a plan's steady traffic runs before it is measured, if there is any.
-#[doc(hidden)]
 pub fn warmup(plan: &Plan) -> Option<Range<SimTime>> {
     let (start_us, schedule) =
         plan.actions.iter().find_map(|action| Some((action.at_us, schedule_of(action)?)))?;

@@ -20,36 +20,36 @@ pub(crate) enum Arrivals {
 }
 
 /// The `options` of a send action. Times are relative to the action's `at_us`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Schedule {
-    pub arrivals: Arrivals,
+pub struct Schedule {
+    pub(crate) arrivals: Arrivals,
     /// Mean time between two messages.
-    pub interval_ns: u64,
+    pub(crate) interval_ns: u64,
     /// Offset of the first message, which interleaves constant-rate senders.
-    pub phase_ns: u64,
+    pub(crate) phase_ns: u64,
     /// The maximum random delay of each send.
-    pub jitter_us: u64,
+    pub(crate) jitter_us: u64,
     /// How long the traffic runs before it is measured.
-    pub warmup_us: u64,
+    pub(crate) warmup_us: u64,
     /// How long it is measured after that.
-    pub duration_us: u64,
+    pub(crate) duration_us: u64,
     /// Gives each sender its own random numbers. Unlike node and action ids, it is not renumbered by the
     /// shrinker.
-    pub salt: u64,
+    pub(crate) salt: u64,
     /// The position of the first message in the cycle of the sender's lease, modulo the lease's length.
     /// Position 0 renews the lease. `None` starts the sender without a lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lease_position: Option<i32>,
+    pub(crate) lease_position: Option<i32>,
 }
 
 impl Schedule {
     /// The length of the warm-up and the measurement together.
-    pub fn length_us(&self) -> u64 {
+    pub(crate) fn length_us(&self) -> u64 {
         self.warmup_us.saturating_add(self.duration_us)
     }
 
-    pub fn send_times(self, seed: u64) -> SendTimes {
+    pub(crate) fn send_times(self, seed: u64) -> SendTimes {
         SendTimes {
             schedule: self,
             random_source: RandomSource::new(seed),

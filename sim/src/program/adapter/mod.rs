@@ -1,7 +1,6 @@
 //! Adapts a [`Program`] to the [`Protection`] trait, through which the simulator calls it.
 //!
-//! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. The trait's methods have
-//! released names, so most forward to a function that is named for its job: `plans` handles what precedes a
+//! [`protected`] collects the program's keys, invariants and bugs in a `Vocabulary`. `plans` handles what precedes a
 //! run, and `transport` what happens in it.
 
 mod invariants;
@@ -135,15 +134,15 @@ impl<P: Program> Protection for ProgramProtection<P> {
         self.validate_plan(plan)
     }
 
-    fn told(&self, node: NodeId, act: &Entry) -> String {
+    fn describe_action(&self, node: NodeId, act: &Entry) -> String {
         plans::describe_action(node, act)
     }
 
     fn fault_kind_of(&self, act: &Entry) -> Option<&'static str> {
-        workload::ParsedAction::parse(act).ok()?.fault_kind()
+        act.read_cached::<workload::Act>().ok()?.fault_kind()
     }
 
-    fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
+    fn describe_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
         record_damage::describe(fields)
     }
 

@@ -7,7 +7,7 @@ use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::TIME_MS;
 use crate::plan::traffic::Traffic;
 use crate::plan::{Draft, Entry, FaultKind, Plan, PlanError};
-use crate::program::attacks::{self, Attack};
+use crate::program::attacks::{self};
 use crate::program::guarantee::Guarantee;
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, Program, record_damage, workload};
@@ -69,8 +69,5 @@ impl<P: Program> ProgramProtection<P> {
 }
 
 pub(super) fn describe_action(node: NodeId, act: &Entry) -> String {
-    if let Ok(attack) = act.read::<Attack>() {
-        return attack.describe(node);
-    }
-    act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+    act.read().map_or_else(|error| error.to_string(), |act: Act| act.describe(node))
 }

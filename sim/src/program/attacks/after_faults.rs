@@ -3,7 +3,7 @@
 
 use super::generate::{guarantee_of, sample_key};
 use super::guarantee::round_durations_us;
-use super::{Attack, ReplaySelection, holds};
+use super::{ReplaySelection, holds};
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::keys::program::SERVER;
 use crate::plan::{Draft, FaultKind};
@@ -40,7 +40,7 @@ impl Schedule {
         Self { start_us: after_last_action_us(draft) }
     }
 
-    fn add(&self, draft: &mut Draft, stage: Stage, node: NodeId, attack: &Attack) {
+    fn add(&self, draft: &mut Draft, stage: Stage, node: NodeId, attack: &Act) {
         add_before_end(draft, self.start_us + stage as u64, node, attack);
     }
 }
@@ -73,13 +73,13 @@ fn variant_of(seed: u64, server_count: usize) -> (LongWait, usize) {
 /// The first time after the faults and all actions so far.
 fn after_last_action_us(draft: &Draft) -> u64 {
     let ends_us = draft.actions.iter().map(|action| {
-        action.at_us.saturating_add(action.act.number("count").saturating_mul(action.act.number("every_us")))
+        action.at_us.saturating_add(action.act.common().count.saturating_mul(action.act.common().every_us))
     });
     ends_us.max().unwrap_or(0).max(draft.chaos_us) + 1
 }
 
 /// Adds an action, and lengthens the run if it would end first.
-fn add_before_end(draft: &mut Draft, at_us: u64, node: NodeId, attack: &Attack) {
+fn add_before_end(draft: &mut Draft, at_us: u64, node: NodeId, attack: &Act) {
     add_action(draft, at_us, node, attack);
     draft.end_us = draft.end_us.max(at_us + 1);
 }
@@ -100,7 +100,7 @@ pub fn add_late_crashes(draft: &mut Draft) {
     let has_crash = draft.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
     // Steady traffic leaves no node idle.
     if has_crash && draft.steady.is_none() {
-        add_action(draft, draft.chaos_us + 1, NodeId(0), &Attack::LateCrashes);
+        add_action(draft, draft.chaos_us + 1, NodeId(0), &Act::LateCrashes);
     }
 }
 
@@ -120,7 +120,7 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     let has_probes = recovery_ms > 0;
     if has_probes {
         for &(from, to) in &routes {
-            add_action(draft, draft.chaos_us, from, &Attack::Probe { to });
+            add_action(draft, draft.chaos_us, from, &Act::Probe { to });
         }
     }
     let schedule = Schedule::after_workload(draft);
@@ -132,7 +132,7 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
         && long_wait == LongWait::Holds
         && let Some((from, hold)) = holds::sample(draft, &routes, timeout)
     {
-        schedule.add(draft, Stage::Holds, from, &Attack::Hold(hold));
+        schedule.add(draft, Stage::Holds, from, &Act::Hold(hold));
     }
     let stall_ms = sample_key(draft, &SERVER.stall_ms);
     if stall_ms == 0 {
@@ -144,23 +144,23 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     // A slow replica may have a backlog during every other race, but a probe finds it idle.
     if has_races {
         for &(sender, receiver) in routes.iter().filter(|route| **route != (from, to)) {
-            let race = Attack::Race { to: receiver, target: sender, after_calls: 0 };
+            let race = Act::Race { to: receiver, target: sender, after_calls: 0 };
             schedule.add(draft, Stage::Stall, sender, &race);
         }
     }
     let target = if is_group { from } else { to };
     let manner = long_wait.stall_manner();
-    let stall = Attack::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index };
+    let stall = Act::Stall { to, target, manner, limit_us: stall_ms * 1_000, server_index };
     schedule.add(draft, Stage::Stall, from, &stall);
     if has_probes {
-        schedule.add(draft, Stage::ProbeAfterStall, from, &Attack::Probe { to });
+        schedule.add(draft, Stage::ProbeAfterStall, from, &Act::Probe { to });
     }
 }
 
 /// Adds the messages whose background work is faulted. Call this last.
 pub fn add_jobs(draft: &mut Draft, replays: u32) {
     if let Some(&(from, to)) = draft.dice("jobs", 0).pick(&routes(draft)) {
-        add_before_end(draft, after_last_action_us(draft), from, &Attack::Jobs { to, replays });
+        add_before_end(draft, after_last_action_us(draft), from, &Act::Jobs { to, replays });
     }
 }
 
@@ -197,7 +197,7 @@ pub fn add_horizon_replays(draft: &mut Draft) {
         // The replay also covers the messages that were sent in between.
         let since = messages.iter().filter(|(other_us, _)| (sent_us..replayed_us).contains(other_us));
         let latest = ReplaySelection { latest: since.count() as u32, older: false, altered: false };
-        add_action(draft, draft.end_us + replayed_us, burst.to, &Attack::ReplayAccepted(latest));
+        add_action(draft, draft.end_us + replayed_us, burst.to, &Act::ReplayAccepted(latest));
     }
     // The run lasts until its last message is decided, so this one keeps it going for the last replay.
     let last_us = draft.end_us + HORIZON_ROUNDS * just_within(horizon_us);

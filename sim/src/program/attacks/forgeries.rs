@@ -3,7 +3,9 @@
 use crate::ledger::event::Observation;
 use crate::units::{Life, NodeId};
 use crate::words::count;
-use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::Encode;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -49,7 +51,7 @@ impl SignatureDefect {
     pub const ALL: [Self; 4] = [Self::Wrong, Self::Absent, Self::Truncated, Self::Empty];
 
     /// Continues the description of a forgery's number.
-    pub(super) const fn remark(self) -> &'static str {
+    pub(in crate::program) const fn remark(self) -> &'static str {
         match self {
             Self::Wrong => "",
             Self::Absent => " and no signature",
@@ -88,7 +90,7 @@ impl Reported for Forgery {
     }
 }
 
-impl observe::Event for Forgery {
+impl groundhog_engine::internal::host::observe::Event for Forgery {
     fn kind(&self) -> u8 {
         EVENT_KIND
     }

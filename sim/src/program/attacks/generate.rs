@@ -2,13 +2,13 @@
 
 use super::forgeries::SignatureDefect;
 use super::tampering::Order;
-use super::{Attack, ReplaySelection, gaps};
+use super::{ReplaySelection, gaps};
 use crate::plan::keys::MACHINES;
 use crate::plan::keys::program::{ATTACKS, LOAD};
 use crate::plan::{Action, Dice, Draft, Key};
 use crate::program::guarantee::{Guarantee, Restarts};
 use crate::program::plan_fields::PlanFields;
-use crate::program::workload::{ParsedAction, RouteBursts, add_action, sample_packet};
+use crate::program::workload::{RouteBursts, add_action, sample_packet};
 use crate::program::{Abilities, Act, Burst, RecordedPacket, ReplayMode};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -71,12 +71,12 @@ fn add_long_run(draft: &mut Draft) {
     } else {
         make_room(draft, length_us, &mut dice)
     };
-    add_action(draft, at_us, from, &Act::Send(Burst { to, count, every_us, bytes }));
+    add_action(draft, at_us, from, &Act::Send(Burst::new(to, count, every_us, bytes)));
     let latest = final_replay_count(draft);
     if is_long_run_late(draft) && latest > 0 {
         let settle_us = draft.end_us - draft.chaos_us;
         let selection = ReplaySelection { latest, older: true, altered: false };
-        add_action(draft, at_us + length_us + settle_us, to, &Attack::ReplayAccepted(selection));
+        add_action(draft, at_us + length_us + settle_us, to, &Act::ReplayAccepted(selection));
     }
 }
 
@@ -93,7 +93,7 @@ pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abiliti
     if has_gaps && gap_messages > 0 {
         let mut dice = draft.dice("number-gaps", 0);
         let BurstSlot { at_us, from, to } = make_room(draft, u64::from(gap_messages) * every_us, &mut dice);
-        add_action(draft, at_us, from, &Attack::NumberGaps { to, count: gap_messages, every_us });
+        add_action(draft, at_us, from, &Act::NumberGaps { to, count: gap_messages, every_us });
     }
 }
 
@@ -134,7 +134,7 @@ pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, 
     let mut orders = Order::GENERATED.into_iter().cycle().skip(first_order as usize);
     let mut next_order = || orders.next().unwrap_or_default();
     if abilities.forge.is_some() {
-        let forge = |to, dice: &mut Dice| Attack::Forge {
+        let forge = |to, dice: &mut Dice| Act::Forge {
             to,
             ahead: dice.weighted(&FORGED_AHEAD),
             signature: SignatureDefect::Wrong,
@@ -152,11 +152,11 @@ pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, 
     if draft.steady.is_none() {
         let replay_count = draft.actions.iter().filter(|action| is_altered_replay(action)).count();
         let count = replay_count.next_multiple_of(Order::GENERATED.len()) as u64;
-        let alter = |to, _: &mut Dice| Attack::Alter { to, order: next_order() };
+        let alter = |to, _: &mut Dice| Act::Alter { to, order: next_order() };
         arm_at_packets(draft, &LOAD.altered_per_mille, count, routes, alter);
     }
     if abilities.retries {
-        let retry = |to, dice: &mut Dice| Attack::Retry {
+        let retry = |to, dice: &mut Dice| Act::Retry {
             to,
             after_us: dice.between(MIN_RETRY_AFTER_US, MAX_RETRY_AFTER_US),
         };
@@ -205,7 +205,7 @@ fn arm_at_packets(
     key: &Key,
     attack_count: u64,
     routes: &[RouteBursts],
-    mut attack: impl FnMut(NodeId, &mut Dice) -> Attack,
+    mut attack: impl FnMut(NodeId, &mut Dice) -> Act,
 ) {
     for mut dice in draft.random_streams(attack_count, key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
@@ -227,13 +227,11 @@ pub(crate) fn replay_after_faults(draft: &mut Draft, selection: ReplaySelection)
     let at_us = draft.chaos_us + (draft.end_us - draft.chaos_us) / SETTLE_DIVISOR;
     let mut receivers = SortedSet::new();
     for action in draft.actions.iter().filter(|action| action.at_us < at_us) {
-        if let Ok(ParsedAction::Send(Burst { to, .. }) | ParsedAction::NumberGaps { to, .. }) =
-            ParsedAction::parse(&action.act)
-        {
+        if let Ok(Act::Send(Burst { to, .. }) | Act::NumberGaps { to, .. }) = action.act.read_cached() {
             receivers.insert(to);
         }
     }
     for node in receivers {
-        add_action(draft, at_us, node, &Attack::ReplayAccepted(selection));
+        add_action(draft, at_us, node, &Act::ReplayAccepted(selection));
     }
 }

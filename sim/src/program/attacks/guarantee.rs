@@ -8,7 +8,6 @@
 //! round, so packets are also replayed on both sides of each of the [`round_durations_us`], and come from a
 //! sender whose clock is wrong.
 
-use super::Attack;
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::keys::program::LOAD;
 use crate::plan::{Dice, Draft};
@@ -16,7 +15,6 @@ use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
 use crate::program::workload::{ExpectedPacket, RouteBursts, add_action, sample_packet};
 use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
-use serde::Serialize;
 
 /// The number of replays of one packet if the horizon restarts at each copy (`HorizonStart::LastSeen`).
 /// Several are needed to test that each refusal restarts it.
@@ -66,7 +64,7 @@ pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, rout
                 if horizon_us > 0 { horizon_us } else { draft.chaos_us.saturating_sub(sent_us) };
             let at_us = sent_us.saturating_add(dice.between(1, max_delay_us.max(1)));
             let attacker = attacker_near(draft, target, from, &mut dice);
-            add_attack(draft, at_us, attacker, &Attack::Redirect { from, to, number, target });
+            add_attack(draft, at_us, attacker, &Act::Redirect { from, to, number, target });
         }
         if horizon_us > 0 {
             let replays = if guarantee.horizon_from == HorizonStart::LastSeen { RENEWING_REPLAYS } else { 1 };
@@ -120,7 +118,7 @@ fn delay_near_horizon(horizon_us: u64, dice: &mut Dice) -> u64 {
 
 /// Adds an attack that is sent from `node`. It is omitted if it falls after the longest possible run, which
 /// can happen if a burst outlasts the run.
-fn add_attack(draft: &mut Draft, at_us: u64, node: NodeId, attack: &impl Serialize) {
+fn add_attack(draft: &mut Draft, at_us: u64, node: NodeId, attack: &Act) {
     if at_us < MAX_RUN_US {
         add_action(draft, at_us, node, attack);
     }

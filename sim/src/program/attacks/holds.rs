@@ -4,8 +4,6 @@
 //! The replica goes on running, so it can renew its lock or give up on the call. Pausing it instead would fail
 //! every design that relies on those. Holds follow the drills, and use one new message for each call.
 
-#![cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
-
 use super::races;
 use crate::plan::Draft;
 use crate::plan::keys::program::{MAX_DRILL_MS, SERVER};
@@ -61,7 +59,7 @@ impl Hold {
         self.release_after_us() - self.limit_us / MARGIN_DIVISOR
     }
 
-    pub(super) fn describe(self, sender: NodeId) -> String {
+    pub(in crate::program) fn describe(self, sender: NodeId) -> String {
         let Self { to, target, first_call, last_call, .. } = self;
         let mut text = format!(
             "{sender} sends a message to {to}, which waits {} for the reply at its {} call to the server, and \

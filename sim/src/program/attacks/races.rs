@@ -25,7 +25,6 @@ pub(in crate::program) struct Armed {
 }
 
 /// A race that waits for the calls of the original's request.
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
 pub(in crate::program) struct Staged {
     race: Armed,
     copy: Packet,

@@ -34,7 +34,7 @@ impl Order {
     pub(super) const GENERATED: [Self; 3] = [Self::Before, Self::TwiceBefore, Self::After];
 
     /// Describes an attack that sends `copy`, which is a noun phrase.
-    pub(super) fn describe(self, from: NodeId, to: NodeId, copy: &str) -> String {
+    pub(in crate::program) fn describe(self, from: NodeId, to: NodeId, copy: &str) -> String {
         let verb = if self == Self::After { "follows" } else { "precedes" };
         let repetition = if self == Self::TwiceBefore { ", twice in a row" } else { "" };
         format!("an attacker {verb} the next packet from {from} to {to} with {copy}{repetition}")

@@ -2,7 +2,6 @@
 //!
 //! Such a refusal is right if the failed write has landed, or if the program has stopped. It is a bug if the program
 //! has only marked the message as seen. One run cannot tell these apart, so experiments judge them afterwards.
-#![cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs are judged so"))]
 
 use super::accepted::Refusal;
 use super::server_requests::RequestFacts;

@@ -10,7 +10,6 @@ use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// An observation about the requests of a replica.
-#[cfg_attr(not(feature = "external"), expect(dead_code, reason = "only external programs share a server"))]
 pub(crate) enum ServerAccess {
     /// A request for a genuine packet with this message begins.
     Began(MessageId),

@@ -2,6 +2,7 @@
 
 use super::experiment::{Experiment, PlannedReplay, Traffic};
 use super::ladder::SECOND_US;
+use crate::plan::ending::Ending;
 use crate::plan::{
     Action, ClockFault, ClockPlan, Death, Entry, Fault, FaultKind, LinkPlan, NodePlan, Plan, When,
 };
@@ -125,7 +126,7 @@ impl Bench {
             plan.actions.push(Action { id, at_us, node, act: Entry::of(&act) });
         };
         let every_us = self.interval_us;
-        let send = |count| Act::Send(Burst { to: self.receiver, count, every_us, bytes: PAYLOAD_BYTES });
+        let send = |count| Act::Send(Burst::new(self.receiver, count, every_us, PAYLOAD_BYTES));
         add(self.start_us, senders[0], send(experiment.burst as u32));
         // A run waits for the effect of a new message, and thereby for the replays that are queued before it.
         let closing_tick = experiment.end();
@@ -180,12 +181,7 @@ impl Bench {
     fn faults(&self, experiment: &Experiment) -> Vec<Fault> {
         let mut faults = Vec::new();
         let mut add = |us, kind| {
-            faults.push(Fault {
-                id: FaultId(faults.len() as u32),
-                at: When::Time { us },
-                kind,
-                until_us: None,
-            });
+            faults.push(Fault::new(FaultId(faults.len() as u32), When::Time { us }, kind, None));
         };
         let mut previous_ms = 0;
         for (at_us, lead_ms) in self.leads_ms(experiment) {
@@ -218,13 +214,8 @@ fn remove_disturbances(plan: &mut Plan) {
         link.loss_per_mille = 0;
         link.duplicate_per_mille = 0;
     }
-    plan.change_extensions(|extensions| {
-        extensions.adjustments.clear();
-        extensions.script.clear();
-        extensions.ending = None;
-        if let Some(crashes) = &mut extensions.crash_model {
-            crashes.triggers.clear();
-            crashes.recent_replays = 0;
-        }
-    });
+    plan.adjusted.clear();
+    plan.script.clear();
+    plan.ending = Ending::default();
+    plan.crashes.recent_replays = 0;
 }

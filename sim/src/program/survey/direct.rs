@@ -19,7 +19,6 @@ const WORK_MARGIN: u64 = 10;
 
 /// The least that a program must remember.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum RequiredMemory {
     TimeUs(u64),
     Packets(u64),
@@ -38,7 +37,6 @@ impl RequiredMemory {
 /// The result of a direct test.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct DirectTest {
     pub verdict: DirectVerdict,
     /// What was seen, as a clause.
@@ -46,7 +44,6 @@ pub struct DirectTest {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum DirectVerdict {
     /// Every replay at the edge was refused.
     Held,
@@ -89,7 +86,6 @@ impl Survey {
     }
 
     /// The direct test of a requirement. `None` if the search has already shown that it is not met.
-    #[doc(hidden)]
     pub fn direct_test(&self, required: RequiredMemory) -> Option<&DirectTest> {
         self.direct_tests.iter().find(|(tested, _)| *tested == required).map(|(_, test)| test)
     }

@@ -7,7 +7,7 @@
 mod bench;
 #[cfg(feature = "external")]
 pub(crate) mod cause;
-mod direct;
+pub(crate) mod direct;
 mod experiment;
 mod lab;
 mod ladder;
@@ -21,7 +21,7 @@ use super::guarantee::Guarantee;
 use crate::plan::Plan;
 use crate::run::RunError;
 use bench::Bench;
-pub use direct::{DirectTest, DirectVerdict, RequiredMemory};
+pub use direct::{DirectTest, RequiredMemory};
 use lab::Lab;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -118,21 +118,17 @@ pub struct Survey {
 
 impl Survey {
     /// The id of its metric.
-    #[doc(hidden)]
     pub const METRIC: &'static str = crate::untested::SURVEY;
 
-    #[doc(hidden)]
     pub const DEFAULT_BUDGET: u64 = DEFAULT_BUDGET;
 
     /// Surveys the program of `base`, with that plan's configuration and hardware. `budget` limits the newer
     /// packets, and the work that they cause in an external program. Setting `stop` ends the survey early.
-    #[doc(hidden)]
     pub fn run(base: &Plan, budget: u64, stop: &Arc<AtomicBool>) -> Self {
         Self::run_with_requirements(base, budget, &[], stop)
     }
 
     /// Like [`Self::run`], and then tests each requirement [directly](Self::direct_test), whatever the budget is.
-    #[doc(hidden)]
     pub fn run_with_requirements(
         base: &Plan,
         budget: u64,
@@ -194,7 +190,6 @@ impl Survey {
     }
 
     /// Whether the program accepted a replay, refused a new packet, or could not be run.
-    #[doc(hidden)]
     pub fn has_findings(&self) -> bool {
         let limits = [&self.time, &self.packets, &self.senders, &self.restarts, &self.required];
         let forgets = limits.iter().any(|limit| limit.accepted.is_some());
@@ -202,7 +197,6 @@ impl Survey {
     }
 
     /// Whether the budget has ended the search. Only a program that forgets at once leaves nothing to search for.
-    #[doc(hidden)]
     pub fn is_budget_spent(&self) -> bool {
         let forgets_at_once = self.packets.accepted.is_some_and(|packets| packets <= 1);
         self.packets.plan.is_some() && !forgets_at_once && self.error.is_none()

@@ -93,7 +93,6 @@ impl Survey {
     }
 
     /// The results as columns of one row, and the figure that lists the lower bounds among them.
-    #[doc(hidden)]
     pub fn figures(&self) -> [(&'static str, Figure); 2] {
         let row = vec![
             Cell::Longest { ns: self.time().as_nanos() as u64 },
@@ -116,12 +115,11 @@ impl Survey {
         ];
         let lower_bounds = is_open.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name);
         let figure = Figure { note, ..Figure::new("What the program remembers", "", table) };
-        [(Self::METRIC, figure), crate::compat::metrics::lower_bounds(lower_bounds)]
+        [(Self::METRIC, figure), crate::metrics::stored::lower_bounds(lower_bounds)]
     }
 
     /// The name of a plan in which the program accepts a replay that neither its stated guarantee nor a requirement
     /// allows. Nothing allows one whose timestamp the program has checked and found fresh.
-    #[doc(hidden)]
     pub fn failing_plan(&self, required: &[RequiredMemory]) -> Option<&'static str> {
         let required_us = required.iter().filter_map(|required| required.time_us()).max();
         let required_packets = required.iter().filter_map(|required| required.packets()).max();
@@ -148,14 +146,12 @@ impl Survey {
     }
 
     /// Whether the program accepted a replay although it refuses old timestamps.
-    #[doc(hidden)]
     pub fn forgets_while_fresh(&self) -> bool {
         let limits = [&self.time, &self.packets, &self.senders, &self.required];
         self.fresh_for_us.is_some() && limits.iter().any(|limit| limit.accepted.is_some())
     }
 
     /// The requirement that allows the program's eviction, if it evicts.
-    #[doc(hidden)]
     pub fn suggested_requirement(&self) -> Option<String> {
         let evicts =
             self.fewest_packets().accepted.is_some() && self.packets() > 0 && !self.forgets_while_fresh();
@@ -163,7 +159,6 @@ impl Survey {
     }
 
     /// The settings that test the program within the limits that it seems to have. They never replace a stated horizon.
-    #[doc(hidden)]
     pub fn suggested_settings(&self) -> Vec<(&'static str, String)> {
         let mut settings = Vec::new();
         // No guarantee fits a program that can forget a packet at once, or while it is fresh.

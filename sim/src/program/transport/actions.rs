@@ -7,9 +7,11 @@ use super::{Transport, drills, inbox, late_crashes, replays};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::Action;
+use crate::program::attacks::tampering::CopyKind;
 use crate::program::attacks::{gaps, history, holds, races, retries, tampering};
+use crate::program::drills::Stall;
 use crate::program::work::{Message, Work};
-use crate::program::workload::{Burst, DiskRollback, ParsedAction};
+use crate::program::workload::{Act, Burst, DiskRollback};
 use crate::units::{Lane, MessageId, NodeId, SimTime};
 use crate::world::World;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ const SMALL_MESSAGE_BYTES: u32 = 16;
 /// When an action is first due. For a restore, that is when its snapshot is taken.
 pub(in crate::program) fn first_due_us(world: &World, index: u32) -> u64 {
     match &world.protection_state::<Transport>().actions[index as usize] {
-        ParsedAction::Restore(rollback) => rollback.taken_us,
+        Act::PutBack(rollback) => rollback.taken_us,
         _ => world.plan.actions[index as usize].at_us,
     }
 }
@@ -31,47 +33,54 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
     let plan = Arc::clone(&world.plan);
     let action = &plan.actions[index as usize];
     let node = action.node;
-    match world.protection_state::<Transport>().actions[index as usize].clone() {
-        ParsedAction::Send(burst) => offer_message(world, index, ordinal, &burst, None),
-        ParsedAction::NumberGaps { to, count, every_us } => {
+    match world.protection_state::<Transport>().actions[index as usize] {
+        Act::Send(burst) => offer_message(world, index, ordinal, &burst, None),
+        Act::NumberGaps { to, count, every_us } => {
             // This attack needs a program that declares the width of its numbers.
             let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
             if let Some(skip_to) = bits.and_then(|bits| gaps::skip_target(bits, ordinal)) {
-                let burst = Burst { to, count, every_us, bytes: SMALL_MESSAGE_BYTES };
+                let burst = Burst::new(to, count, every_us, SMALL_MESSAGE_BYTES);
                 offer_message(world, index, ordinal, &burst, Some(skip_to));
             }
         }
-        ParsedAction::ReplayAccepted(selection) => {
-            history::replay_when_idle(world, action.id, node, selection)
-        }
-        ParsedAction::Tamper { to, kind, order } => {
-            let armed = tampering::Armed { from: node, to, kind, order };
+        Act::ReplayAccepted(selection) => history::replay_when_idle(world, action.id, node, selection),
+        Act::Forge { to, ahead, signature, order } => {
+            let armed =
+                tampering::Armed { from: node, to, kind: CopyKind::Forged { ahead, signature }, order };
             world.protection_state_mut::<Transport>().tamperings.push(armed);
         }
-        ParsedAction::Hold(hold) => holds::start(world, index, hold),
-        ParsedAction::Drill { to, stall } => drills::start(world, index, to, stall),
-        ParsedAction::LateCrashes => late_crashes::start(world),
+        Act::Alter { to, order } => {
+            let armed = tampering::Armed { from: node, to, kind: CopyKind::Altered, order };
+            world.protection_state_mut::<Transport>().tamperings.push(armed);
+        }
+        Act::Hold(hold) => holds::start(world, index, hold),
+        Act::Probe { to } => drills::start(world, index, to, None),
+        Act::Stall { to, target, manner, limit_us, server_index } => {
+            drills::start(world, index, to, Some(Stall { target, manner, limit_us, server_index }))
+        }
+        Act::LateCrashes => late_crashes::start(world),
         // Only an HTTP service has workers, and its protection carries this out.
-        ParsedAction::Jobs { .. } => {}
-        ParsedAction::Race { to, target, after_calls } => {
+        Act::Jobs { .. } => {}
+        Act::Race { to, target, after_calls } => {
             let race = races::Armed { from: node, to, target, after_calls };
             world.protection_state_mut::<Transport>().races.push(race);
         }
-        ParsedAction::Retry { to, after_us } => {
+        Act::Retry { to, after_us } => {
             let retry = retries::Armed { from: node, to, after_us };
             world.protection_state_mut::<Transport>().retries.armed.push(retry);
         }
         // The first execution takes the snapshot, and the second restores it.
-        ParsedAction::Restore(_) if ordinal == 0 => {
+        Act::PutBack(_) if ordinal == 0 => {
             let snapshot = Box::new(world.disk(node).clone());
             world.protection_state_mut::<Transport>().snapshots.insert(action.id, snapshot);
             world.act_again(SimTime::from_us(action.at_us), index, ordinal + 1);
         }
-        ParsedAction::Restore(DiskRollback { down_us, .. }) => {
+        Act::PutBack(DiskRollback { down_us, .. }) => {
             let snapshot = world.protection_state_mut::<Transport>().snapshots.remove(&action.id);
             world.restore_disk(node, *snapshot.expect("the snapshot is taken first"), down_us);
         }
-        ParsedAction::Replay { recorded, target } => {
+        replay @ (Act::Replay(_) | Act::Redirect { .. }) => {
+            let (recorded, target) = replay.replayed().expect("it is a replay");
             replays::replay_recorded(world, action, recorded, target);
         }
     }
@@ -79,8 +88,8 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
 
 pub(in crate::program) fn send_probe(world: &mut World, message: MessageId, to: NodeId) {
     let index = world.plan.actions.partition_point(|action| action.id < message.action);
-    match world.protection_state::<Transport>().actions[index].clone() {
-        ParsedAction::Send(burst) => offer_message(world, index as u32, message.ordinal, &burst, None),
+    match world.protection_state::<Transport>().actions[index] {
+        Act::Send(burst) => offer_message(world, index as u32, message.ordinal, &burst, None),
         _ => _ = offer_single_message(world, index as u32, message.ordinal, to),
     }
 }
@@ -92,13 +101,7 @@ pub(in crate::program) fn offer_single_message(
     ordinal: u32,
     to: NodeId,
 ) -> MessageId {
-    offer_message(
-        world,
-        index,
-        ordinal,
-        &Burst { to, count: 1, every_us: 0, bytes: SMALL_MESSAGE_BYTES },
-        None,
-    );
+    offer_message(world, index, ordinal, &Burst::new(to, 1, 0, SMALL_MESSAGE_BYTES), None);
     MessageId { action: world.plan.actions[index as usize].id, ordinal }
 }
 
@@ -106,7 +109,7 @@ pub(in crate::program) fn offer_single_message(
 /// which the sender must jump for this message, if any.
 fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
     let Action { id: action, at_us, node, .. } = world.plan.actions[index as usize];
-    let Burst { to, count, every_us, bytes } = *burst;
+    let Burst { to, count, every_us, bytes, .. } = *burst;
     if ordinal + 1 < count {
         let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
         world.act_again(SimTime::from_us(at_us.saturating_add(after_us)), index, ordinal + 1);

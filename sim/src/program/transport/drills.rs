@@ -7,11 +7,11 @@
 use super::inboxes::held_work;
 use super::{Transport, actions, inbox, replays};
 use crate::plan::{Action, Plan};
-use crate::program::attacks::Attack;
 use crate::program::event::NodeEvent;
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::Packet;
+use crate::program::workload::Act;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, MessageId, NodeId, SimTime};
 use crate::untested::Topic;
@@ -47,10 +47,6 @@ pub(in crate::program) struct Stall {
     pub target: NodeId,
     pub manner: StallManner,
     pub limit_us: u64,
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only external programs share a server")
-    )]
     pub server_index: usize,
 }
 
@@ -126,10 +122,7 @@ pub(crate) fn actions_of(plan: &Plan) -> SortedSet<ActionId> {
 }
 
 pub(crate) fn is_drill(action: &Action) -> bool {
-    matches!(
-        action.act.read(),
-        Ok(Attack::Probe { .. } | Attack::Stall { .. } | Attack::Hold(_) | Attack::Jobs { .. })
-    )
+    matches!(action.act.read(), Ok(Act::Probe { .. } | Act::Stall { .. } | Act::Hold(_) | Act::Jobs { .. }))
 }
 
 /// Whether no probe, stall, late crash or replay is still waiting for its turn.

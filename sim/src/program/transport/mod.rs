@@ -34,7 +34,7 @@ use super::guarantee::{Guarantee, Restarts};
 use super::plan_fields::PlanFields;
 use super::tested_topics::TopicReport;
 use super::work::{CapturedPacket, Packet, Sent, Tampering, Work};
-use super::workload::ParsedAction;
+use super::workload::Act;
 use crate::plan::Plan;
 use crate::plan::traffic::ExtraAccounts;
 use crate::sorted::{SortedMap, SortedSet};
@@ -61,7 +61,7 @@ pub(super) type Alter = Box<dyn Fn(&Bytes) -> Bytes + Send>;
 /// The simulator's state for one run of a program. The [`World`] stores it, so that it outlives crashes.
 pub(super) struct Transport {
     /// The plan's actions, in the same order.
-    actions: Vec<ParsedAction>,
+    actions: Vec<Act>,
     inboxes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
     packets_to_replay: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
@@ -76,7 +76,6 @@ pub(super) struct Transport {
     control_counts: SortedMap<(NodeId, NodeId), u64>,
     /// The account of each node. This is a cache, because deriving a key is slow.
     pub accounts: SortedMap<NodeId, Did>,
-    #[cfg_attr(not(any(feature = "guard", feature = "registry", feature = "receipts")), expect(dead_code))]
     pub extra_accounts: ExtraAccounts,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: SortedSet<(NodeId, MessageId)>,
@@ -116,7 +115,7 @@ struct RouteCounters {
 impl Transport {
     pub fn new(
         plan: &Plan,
-        actions: Vec<ParsedAction>,
+        actions: Vec<Act>,
         abilities: &Abilities,
         alter: Alter,
         counts_topics: bool,
@@ -125,13 +124,10 @@ impl Transport {
         let mut history = History::default();
         history.may_forget = Guarantee::of(plan).restarts == Restarts::Forget;
         for action in &actions {
-            match action {
-                ParsedAction::Replay { recorded: packet, .. } => {
-                    packets_to_replay.insert((packet.from, packet.to, packet.number), None);
-                }
-                ParsedAction::ReplayAccepted(_) => history.is_enabled = true,
-                _ => {}
+            if let Some((packet, _)) = action.replayed() {
+                packets_to_replay.insert((packet.from, packet.to, packet.number), None);
             }
+            history.is_enabled |= matches!(action, Act::ReplayAccepted(_));
         }
         Self {
             actions,

@@ -3,32 +3,29 @@
 //! `sends`, `replays` and `store_faults` generate actions and faults. `act` defines the actions as a plan
 //! stores them, and `parse` validates them for a run.
 
-mod act;
+pub(crate) mod act;
 mod parse;
 mod replays;
 mod sends;
 mod store_faults;
 
 pub use act::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
-pub(super) use parse::{ParsedAction, parse_actions};
+pub(super) use parse::parse_actions;
 pub(super) use replays::generate_replays;
 #[cfg(feature = "guard")]
 pub(crate) use replays::has_replays;
 pub(super) use sends::{ExpectedPacket, RouteBursts, generate_sends, sample_packet};
 pub(super) use store_faults::generate_store_faults;
 
-use super::attacks::Attack;
 use crate::plan::keys::program::GUARANTEE;
 use crate::plan::script::EntryKind;
 use crate::plan::{Action, Draft, Entry};
 use crate::units::{ActionId, NodeId};
-use serde::Serialize;
 use std::sync::LazyLock;
 
 /// The actions that a script can have.
 pub(super) static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     let mut kinds = EntryKind::actions::<Act>();
-    kinds.extend(EntryKind::actions::<Attack>());
     for replay in kinds.iter_mut().filter(|kind| kind.is_named("replay") || kind.is_named("redirect")) {
         replay.uses = vec![&GUARANTEE.scope, &GUARANTEE.horizon_ms];
     }
@@ -36,7 +33,7 @@ pub(super) static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
 });
 
 /// Adds an action of `node`. Its id is a placeholder until the plan is complete.
-pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
+pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &Act) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
     draft.work_limit.check_actions(draft.actions.len());
 }

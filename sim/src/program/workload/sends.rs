@@ -5,9 +5,9 @@
 use super::{Act, Burst, add_action};
 use crate::plan::keys::program::{LOAD, LoadKeys, StoreKeys};
 use crate::plan::traffic::Sender;
-use crate::plan::{Action, Dice, Draft, Entry};
+use crate::plan::{Action, Dice, Draft};
 use crate::sorted::SortedMap;
-use crate::units::{ActionId, NodeId};
+use crate::units::NodeId;
 
 pub(in crate::program) struct TimedBurst {
     pub start_us: u64,
@@ -44,7 +44,7 @@ pub(in crate::program) fn generate_sends(
     senders: &[Sender],
     scripted: Vec<Action>,
 ) -> Vec<RouteBursts> {
-    draft.check_dependencies(&[LoadKeys::PROPERTIES, StoreKeys::PROPERTIES]);
+    draft.check_dependencies(&[LoadKeys::SECTION, StoreKeys::SECTION]);
     let mut by_route = BurstsByRoute::new();
     for sender in senders {
         add_steady_traffic(draft, sender, &mut by_route);
@@ -65,16 +65,11 @@ pub(in crate::program) fn generate_sends(
 
 fn add_steady_traffic(draft: &mut Draft, sender: &Sender, by_route: &mut BurstsByRoute) {
     let Sender { node, to, at_us, count, every_us, bytes, .. } = *sender;
-    let burst = Burst { to, count, every_us, bytes };
-    by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst: burst.clone() });
+    let burst = Burst::new(to, count, every_us, bytes);
+    by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst });
     // Faults strike busy nodes more often.
     draft.busy.push(node);
-    // A `Burst` can only express evenly spaced messages. Steady traffic can also be random or wait for
-    // earlier messages, so the sender's schedule is added to the action as its `options`.
-    let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
-    // The id is a placeholder until the plan is complete.
-    draft.actions.push(Action { id: ActionId(0), at_us, node, act });
-    draft.work_limit.check_actions(draft.actions.len());
+    add_action(draft, at_us, node, &Act::Send(Burst { schedule: Some(sender.schedule), ..burst }));
 }
 
 fn add_bursts(draft: &mut Draft, period: Period, by_route: &mut BurstsByRoute) {
@@ -90,14 +85,12 @@ fn add_bursts(draft: &mut Draft, period: Period, by_route: &mut BurstsByRoute) {
             count: draft.roll(&LOAD.messages, &mut dice),
             every_us: draft.roll(&LOAD.every_us, &mut dice),
             bytes: draft.roll(&LOAD.bytes, &mut dice),
+            schedule: None,
         };
         let at_us = sample_start_us(draft, period, &mut dice);
         // Attacks are aimed only at bursts that start during the period with faults.
         if at_us < draft.chaos_us {
-            by_route
-                .entry((node, to))
-                .or_default()
-                .push(TimedBurst { start_us: at_us, burst: burst.clone() });
+            by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst });
         }
         draft.busy.push(node);
         add_action(draft, at_us, node, &Act::Send(burst));

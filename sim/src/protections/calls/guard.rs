@@ -5,8 +5,9 @@ use super::caller::{Caller, Repeatable};
 use super::engine::{Engine, FLIPPED_BIT, NETWORK, Opener, ReadSetting, Target, Unit};
 use crate::world::DATA_DIRECTORY;
 use futures_util::future::BoxFuture;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, JournalOptions};
-use groundhog_engine::guard::{envelope::Envelope, limits::Limits, regime::Shown};
+use groundhog_engine::guard::{
+    Connection, Guard, GuardConfig, JournalOptions, envelope::Envelope, limits::Limits, regime::Shown,
+};
 use groundhog_engine::{host::disk::DiskPath, units::Sequence};
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ fn configure(read: ReadSetting<'_>) -> Opener {
     let max_peers = read("max_peers", Unit::Count, 4_096) as usize;
     let limits = Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers };
     let mut options = JournalOptions::default();
-    options.max_dormant_peers = read("max_dormant_peers", Unit::Count, 16_384) as usize;
+    let max_dormant_peers = read("max_dormant_peers", Unit::Count, 16_384) as usize;
     options.spare_bytes = read("spare_bytes", Unit::Bytes, 262_144) as u32;
     let lease_length = read("lease_length", Unit::Count, 1_000).try_into().expect("a setting is not 0");
     // This boot opens a journal, and imports any files. The first is 1.
@@ -41,14 +42,21 @@ fn configure(read: ReadSetting<'_>) -> Opener {
     let open = async move |caller: Caller| {
         let peer = &caller.peer;
         let defaults = GuardConfig::new(NETWORK, caller.account);
-        let config = GuardConfig { crypto: peer.crypto(), limits, bugs: peer.bugs(), ..defaults };
+        let config = GuardConfig {
+            crypto: peer.crypto(),
+            limits,
+            max_dormant_peers,
+            lease_length,
+            bugs: peer.bugs(),
+            ..defaults
+        };
         let root = DiskPath::new(DATA_DIRECTORY);
         let guard = if u64::from(peer.life().0) + 1 < journal_boot {
-            Guard::open_with_dormant_limit(peer.host(), root, config, options.max_dormant_peers).await
+            Guard::open(peer.host(), root, config).await
         } else {
             Guard::open_journal(peer.host(), root, config, options).await
         };
-        let guard = guard.ok()?.with_lease_length(lease_length);
+        let guard = guard.ok()?;
         Some(Arc::new(OpenGuard { caller, guard }) as _)
     };
     Box::new(move |caller| Box::pin(async move { open(caller).await }))

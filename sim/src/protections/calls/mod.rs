@@ -133,7 +133,7 @@ impl Protection for Calls {
         call::steps(plan).map(drop)
     }
 
-    fn told(&self, node: NodeId, action: &Entry) -> String {
+    fn describe_action(&self, node: NodeId, action: &Entry) -> String {
         match action.read::<Call>() {
             Ok(call) => format!("{node} {call}"),
             Err(_) => format!("{node}: {}", action.describe_fields()),

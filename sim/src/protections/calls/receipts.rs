@@ -77,9 +77,9 @@ fn configure(read: ReadSetting<'_>) -> Opener {
         let peer = caller.peer.clone();
         let introductions = Introductions::new(caller.account, NETWORK, peer.crypto()).into();
         let device = Arc::new(Handler { caller, introductions, recorded: Mutex::default(), seen_capacity });
-        let config = ReceiptsConfig { bugs: peer.bugs(), ..config };
-        let receipts = Receipts::with_attempts(peer.host(), Arc::clone(&device) as _, config, attempts);
-        Box::pin(ready(Some(Arc::new(OpenDevice { receipts, device, max_backlog }) as _)))
+        let config = ReceiptsConfig { attempts, max_backlog, bugs: peer.bugs(), ..config };
+        let receipts = Receipts::new(peer.host(), Arc::clone(&device) as _, config);
+        Box::pin(ready(Some(Arc::new(OpenDevice { receipts, device }) as _)))
     })
 }
 
@@ -136,7 +136,6 @@ fn kind_of(Input { step, .. }: &Input) -> Kind {
 struct OpenDevice {
     receipts: Receipts,
     device: Arc<Handler>,
-    max_backlog: usize,
 }
 
 impl OpenDevice {
@@ -162,7 +161,7 @@ impl OpenDevice {
         let id = MessageId(u128::from(sequence / ATTEMPTS).to_be_bytes());
         let attempt = (sequence % ATTEMPTS) as u32 + 1;
         let frame = Frame::Message { message: Message { kind, id, body: body.clone() }, attempt };
-        let received = self.receipts.receive_within(self.max_backlog, self.sender_of(input), &frame.encode());
+        let received = self.receipts.receive(self.sender_of(input), &frame.encode());
         if received.map_err(|reason| reason.id())? != Received::Recorded {
             return Err("duplicate");
         }
@@ -188,7 +187,7 @@ impl OpenDevice {
             caller.stall(step.get("delay_ms")).await;
             let receipt = Frame::Receipt { id, attempt: 1 + step.get("later_attempts") as u32 };
             // The send reports whether the receipt has counted.
-            let _ = self.receipts.receive_within(self.max_backlog, peer, &receipt.encode());
+            let _ = self.receipts.receive(peer, &receipt.encode());
         };
         let result = if step.has("no_receipt") {
             self.receipts.send_without_receipt(peer.identity(), message).await

@@ -15,8 +15,9 @@ use groundhog_engine::streams::node::{self, Application, Frame, Mail, Node, Rout
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig};
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::window::{Digest, VerdictKind};
-use groundhog_engine::streams::{Storage, Streams, StreamsConfig, Tuning};
-use groundhog_engine::streams::{inbox::HeldMail, payload::Payload, verify::Verified};
+use groundhog_engine::streams::{
+    Storage, Streams, StreamsConfig, inbox::HeldMail, payload::Payload, verify::Verified,
+};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -86,9 +87,8 @@ fn configure(read: ReadSetting<'_>) -> Opener {
     config.slots.floor = read("floor", Unit::Count, 32) as u32;
     config.slots.pool = read("pool", Unit::Count, 3_328) as u32;
     config.slots.inbox = read("inbox", Unit::Count, 768) as u32;
-    let mut tuning = Tuning::default();
-    tuning.lease_length = read("lease_length", Unit::Count, 64).try_into().expect("it is not 0");
-    tuning.custody_entries = (read("custody", Unit::Count, 64) as usize).try_into().expect("it is not 0");
+    config.lease_length = read("lease_length", Unit::Count, 64).try_into().expect("it is not 0");
+    config.custody_entries = (read("custody", Unit::Count, 64) as usize).try_into().expect("it is not 0");
     let mut reassembly = ReassemblyLimits::DEFAULT;
     reassembly.pending_messages = read("pending_messages", Unit::Count, 512) as usize;
     reassembly.message_bytes = read("message_bytes", Unit::Bytes, 60_000_000) as usize;
@@ -106,8 +106,7 @@ fn configure(read: ReadSetting<'_>) -> Opener {
                 bugs: peer.bugs(),
                 ..config
             };
-            let streams =
-                Streams::open_tuned(peer.host(), DiskPath::new(DATA_DIRECTORY), config, tuning).await;
+            let streams = Streams::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await;
             let node = Node::new(streams.ok()?, move || Arc::clone(&signer));
             let node = Arc::new(node.with_reassembly_limits(reassembly).with_chunk_bytes(chunk_bytes));
             Some(Arc::new(OpenNode { caller, node, links: Mutex::default(), untaken: Mutex::default() }) as _)

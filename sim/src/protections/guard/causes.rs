@@ -4,11 +4,11 @@ use super::Config;
 use crate::ledger::causes::{Causes, Queue, Trail};
 use crate::ledger::spans::PeriodId;
 use crate::units::{Life, NodeId};
-use groundhog_engine::commit::CommitError;
+use groundhog_engine::CommitError;
 use groundhog_engine::guard::limits::NotFresh;
-use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::{IssueError, Refusal, Refused};
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::guard::record::peer_key;
+use groundhog_engine::internal::store::name::record_name;
 
 pub(super) fn of_issue_error(causes: &Causes, node: NodeId, error: &IssueError) -> Option<PeriodId> {
     match error {

@@ -4,7 +4,7 @@ use crate::plan::cycles::{Cycle, Load, Reach};
 use crate::plan::keys::MACHINES;
 use crate::plan::keys::guard::GUARD;
 use groundhog_engine::guard::CLEANUP_MS;
-use groundhog_engine::guard::recent::ROTATION;
+use groundhog_engine::internal::guard::recent::ROTATION;
 
 /// The smallest frame that a commit appends to the journal.
 const MIN_FRAME_BYTES: f64 = 1_024.0;

@@ -11,7 +11,7 @@ use crate::units::{Life, NodeId};
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::store::name::record_name;
 
 refusal_kinds! {
     Own = "own",

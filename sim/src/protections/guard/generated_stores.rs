@@ -11,9 +11,12 @@ use crate::sorted::SortedMap;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
-use groundhog_engine::host::observe::{BatchNumber, RecordName, Table};
-use groundhog_engine::store::name::{EXCESS_NOTE, marker_path, record_name, record_path};
-use groundhog_engine::store::{FileStore, OpenError, Put, Record, Removal, StoreConfig, StoreError, frame};
+use groundhog_engine::host::observe::BatchNumber;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::{EXCESS_NOTE, marker_path, record_name, record_path};
+use groundhog_engine::store::{FileStore, Put, Record, Removal, StoreConfig};
+use groundhog_engine::streams::key::Table;
+use groundhog_engine::{RecordName, StoreError, StoreOpenError};
 
 const STORES_PER_BOOT: usize = 4;
 const BATCHES_PER_STORE: u64 = 4;
@@ -102,7 +105,7 @@ async fn check_store(dice: &mut Dice) -> Result<(), String> {
     let is_lowered = marked_bytes > budget && earlier_note > Some(budget) && !has_excess_note;
     let config = StoreConfig { capacity_bytes: budget, ..StoreConfig::default() };
     let (mut store, scan) = match FileStore::open(&machine.host(), root.clone(), config).await {
-        Err(OpenError::BudgetLowered { .. }) if is_lowered => return Ok(()),
+        Err(StoreOpenError::BudgetLowered { .. }) if is_lowered => return Ok(()),
         Err(error) => return Err(format!("failed an open as {}", error.id())),
         Ok(_) if is_lowered => {
             return Err(format!("opened {marked_bytes} bytes with a budget lowered to {budget}"));

@@ -12,9 +12,11 @@ use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskPath, OpenOptions};
-use groundhog_engine::host::observe::{BatchNumber, Table};
-use groundhog_engine::store::name::{record_name, record_path};
-use groundhog_engine::store::{FileStore, Put, Record, StoreConfig, frame};
+use groundhog_engine::host::observe::BatchNumber;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::{record_name, record_path};
+use groundhog_engine::store::{FileStore, Put, Record, StoreConfig};
+use groundhog_engine::streams::key::Table;
 
 /// The upper bound on the sequence in an inherited record. It is small enough to be encoded as one byte.
 pub(super) const MAX_SEQUENCE: u64 = 20;

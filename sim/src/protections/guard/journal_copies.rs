@@ -9,13 +9,12 @@ use crate::ledger::effects::{JournalImage, crc32};
 use crate::plan::Dice;
 use crate::program::Peer;
 use bytes::Bytes;
-use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::OpenError;
-use groundhog_engine::store::journal::{JournalContents, clear, read_contents};
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_MARKER, record_name};
+use groundhog_engine::internal::guard::record::journal_schema;
+use groundhog_engine::internal::store::journal::{JournalContents, clear, read_contents};
+use groundhog_engine::internal::store::name::{JOURNAL, JOURNAL_MARKER, record_name};
+use groundhog_engine::{RecordName, StoreOpenError};
 
 const BLOCK_BYTES: usize = 512;
 
@@ -75,7 +74,7 @@ pub(super) struct Inspection {
     /// What the copy held before any record was cleared.
     pub expected: JournalImage,
     pub cleared: Option<RecordName>,
-    pub result: Result<Option<JournalContents>, OpenError>,
+    pub result: Result<Option<JournalContents>, StoreOpenError>,
 }
 
 /// Damages `journal` in each way, inspects it, clears a record and inspects it again. `successor` is the

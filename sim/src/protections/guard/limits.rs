@@ -22,7 +22,7 @@ pub(super) fn all() -> Vec<Limit> {
             .holds(Content::Senders)
             .filled_by_senders(),
         Limit::new(&GUARD.max_dormant_peers)
-            .set_by("JournalOptions::max_dormant_peers")
+            .set_by("GuardConfig::max_dormant_peers")
             .sized(Usage::Evicts)
             .filled_by_senders(),
         Limit::new(&GUARD.max_age_ms)
@@ -76,33 +76,29 @@ impl GuardLimits {
         (self.max_age_ms + self.max_skew_ms + 1) * 1_000_000
     }
 
-    /// Opens a guard. The limits that are not part of `config` are set only if the plan changes them, so that the plain entry points are tested too.
+    /// Opens a guard. A limit that the plan does not change keeps the engine's own default.
     pub async fn open(
         self,
         host: &Host,
         root: DiskPath,
-        config: GuardConfig,
+        mut config: GuardConfig,
         has_journal: bool,
     ) -> Result<Guard, OpenError> {
         let defaults = Self::default();
-        let guard = if has_journal {
-            let mut options = JournalOptions::default();
-            if self.max_dormant_peers != defaults.max_dormant_peers {
-                options.max_dormant_peers = self.max_dormant_peers;
-            }
-            if self.journal_spare_bytes != defaults.journal_spare_bytes {
-                options.spare_bytes = self.journal_spare_bytes;
-            }
-            Guard::open_journal(host, root, config, options).await?
-        } else if self.max_dormant_peers == defaults.max_dormant_peers {
-            Guard::open(host, root, config).await?
-        } else {
-            Guard::open_with_dormant_limit(host, root, config, self.max_dormant_peers).await?
-        };
-        if self.lease_length == defaults.lease_length {
-            return Ok(guard);
+        if self.max_dormant_peers != defaults.max_dormant_peers {
+            config.max_dormant_peers = self.max_dormant_peers;
         }
-        Ok(guard.with_lease_length(self.lease_length))
+        if self.lease_length != defaults.lease_length {
+            config.lease_length = self.lease_length;
+        }
+        if !has_journal {
+            return Guard::open(host, root, config).await;
+        }
+        let mut options = JournalOptions::default();
+        if self.journal_spare_bytes != defaults.journal_spare_bytes {
+            options.spare_bytes = self.journal_spare_bytes;
+        }
+        Guard::open_journal(host, root, config, options).await
     }
 
     /// The limits that are part of the engine's configuration.

@@ -9,11 +9,13 @@ use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::plan::keys::guard::GUARD;
 use crate::program::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::guard::events::GuardEvent;
-use groundhog_engine::guard::record::peer_key;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
+use groundhog_engine::RecordName;
+use groundhog_engine::host::observe::BatchNumber;
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::guard::events::GuardEvent;
+use groundhog_engine::internal::guard::record::peer_key;
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::name::record_name;
 
 pub(super) const PEERS: Gauge = Gauge::new("peers", "remembered peers", "peers");
 

@@ -2,13 +2,13 @@
 
 use crate::ledger::event::{Copy as CopyLabel, Observation};
 use crate::units::{EPOCH_MS, Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
 use groundhog_engine::units::{Sequence, WallMs};
 use std::fmt;
 
 groundhog_engine::events! {
     /// The signing and arrival of messages, as observed outside the engine.
-    #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     Observed,
     /// The kind of an [`Observed`] event.
     ObservedKind;

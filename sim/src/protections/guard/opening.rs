@@ -9,8 +9,7 @@ use bytes::Bytes;
 use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
-use groundhog_engine::store;
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER};
+use groundhog_engine::internal::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER};
 use std::time::Duration;
 
 /// The wait after a failed open, and for the task of a dropped guard to close its store.
@@ -61,8 +60,12 @@ pub(super) async fn may_roll_back(peer: &Peer, config: GuardConfig) -> bool {
     match Guard::open(peer.host(), root, config).await {
         Ok(_) if has(JOURNAL) => peer.observe(&RolledBackBesideJournal),
         // To such a release, the fence and the marker are records with the last batch number.
-        Err(OpenError::Store(store::OpenError::BatchesExhausted { .. })) => peer.observe(&RollbackRefused),
-        Err(OpenError::Store(store::OpenError::Disk(error))) if error.kind == DiskErrorKind::WrongKind => {
+        Err(OpenError::Store(groundhog_engine::StoreOpenError::BatchesExhausted { .. })) => {
+            peer.observe(&RollbackRefused)
+        }
+        Err(OpenError::Store(groundhog_engine::StoreOpenError::Disk(error)))
+            if error.kind == DiskErrorKind::WrongKind =>
+        {
             report_mistake(peer, "recognised its journal after a rollback, which an earlier release cannot");
         }
         _ => {}

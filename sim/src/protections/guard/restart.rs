@@ -4,11 +4,11 @@ use super::limits::GuardLimits;
 use crate::sorted::SortedMap;
 use crate::world::DATA_DIRECTORY;
 use crate::world::restarts::StoreCopy;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::guard::snapshot::{PeerSnapshot, Snapshot};
 use groundhog_engine::guard::{Guard, GuardConfig};
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::internal::guard::snapshot::{PeerSnapshot, Snapshot};
 use groundhog_engine::units::{MonotonicNs, Sequence};
 
 /// How a boot has opened its guard.

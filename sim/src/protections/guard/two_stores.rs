@@ -12,12 +12,12 @@ use crate::program::Peer;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::{Guard, GuardConfig, JournalOptions};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::internal::store::name::{JOURNAL, JOURNAL_FENCE, record_name, record_path};
 use groundhog_engine::store::Record;
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, record_name, record_path};
 
 /// Two stores, and the journal that an open has made of them.
 pub(super) struct Merge {

@@ -9,15 +9,13 @@ use crate::ledger::effects::JournalImage;
 use crate::units::NodeId;
 use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use bytes::Bytes;
-use groundhog_engine::commit::CommitError;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::guard::{Connection, Refusal};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::StoreError;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::units::Sequence;
+use groundhog_engine::{CommitError, RecordName, StoreError};
 use std::sync::Arc;
 
 /// The records that a peer can have under the other spellings of its name.

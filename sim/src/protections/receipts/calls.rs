@@ -12,14 +12,11 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, select_biased};
 use groundhog_engine::host::Host;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{
-    Attempt, Cause, ConnectionId, Counters, Delivery, Device, Dropped, Handled, Jitter, Message, MessageId,
-    NotTaken, Receipts, ReceiptsConfig, Received, SendError, Sender,
+    Attempt, Cause, ConnectionId, Counters, Delivery, Device, Dropped, GaveUp, Handled, Jitter, Message,
+    MessageId, NoPlace, Receipts, ReceiptsConfig, Received, SendError, Sender,
 };
-use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -132,7 +129,7 @@ pub(super) enum Call {
     /// The application could not write that log record.
     AuditFailed,
     /// The application has read the counters.
-    CountersRead(Counters),
+    CountersRead(FailureCounts),
 }
 
 /// How a send ended: the engine's result, or a cancellation.
@@ -206,17 +203,11 @@ pub(super) struct ObservedReceipts {
 }
 
 impl ObservedReceipts {
-    pub fn new(
-        host: &Host,
-        observer: Observer,
-        device: impl Device,
-        config: ReceiptsConfig,
-        attempts: NonZeroU32,
-    ) -> Self {
+    pub fn new(host: &Host, observer: Observer, device: impl Device, config: ReceiptsConfig) -> Self {
         let device = ObservedDevice { observer: observer.clone(), device };
         Self {
             observer,
-            receipts: Receipts::with_attempts(host, Arc::new(device), config, attempts),
+            receipts: Receipts::new(host, Arc::new(device), config),
             recent: Mutex::default(),
             seen_capacity: config.seen_capacity.get(),
         }
@@ -224,15 +215,11 @@ impl ObservedReceipts {
 
     /// Lets the reference model compare the engine's failure counters with its own.
     pub fn report_counters(&self) {
-        self.observer.observe(Call::CountersRead(self.counters()));
+        self.observer.observe(Call::CountersRead(self.counters().into()));
     }
 
-    pub fn snapshot(&self) -> groundhog_engine::receipts::snapshot::Snapshot {
+    pub fn snapshot(&self) -> groundhog_engine::internal::receipts::snapshot::Snapshot {
         self.receipts.snapshot()
-    }
-
-    pub fn traffic(&self) -> groundhog_engine::receipts::Traffic {
-        self.receipts.traffic()
     }
 
     pub fn counters(&self) -> Counters {
@@ -270,24 +257,19 @@ impl ObservedReceipts {
         self.observer.observe(Call::SendEnded { to, id, result });
     }
 
-    /// Passes a frame to the engine, without a limit on its backlog. `edge_calls::backlog` tests that limit.
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
-        let max_backlog = usize::MAX;
         let mut frame = wire::decode(bytes);
         let retagged = frame.as_ref().and_then(|frame| self.retag_duplicate(from, frame, bytes));
         if let Some(retagged) = &retagged {
             frame = wire::decode(retagged);
         }
         let bytes = retagged.as_ref().unwrap_or(bytes);
-        let verdict = self.receipts.receive_within(max_backlog, from, bytes).map_err(|reason| match reason {
-            NotTaken::Dropped(dropped) => dropped,
-            other => panic!("a device without a limit on its backlog did not take a frame: {other}"),
-        });
+        let verdict = self.receipts.receive(from, bytes);
         if let (Ok(_), Some(Frame::Message { message, attempt: number })) = (verdict, &frame) {
             let attempt = Attempt { peer: from.identity(), message: message.id, number: *number };
             self.recent().insert(attempt, message, self.seen_capacity);
             if matches!(self.observer.instance, Instance::Workload) {
-                self.observer.peer.observe(&BacklogLength(self.traffic().backlog as u64));
+                self.observer.peer.observe(&BacklogLength(self.counters().backlog as u64));
             }
         }
         self.observer.observe(Call::Receive { from, frame, verdict });
@@ -380,5 +362,20 @@ impl Drop for PendingWrite {
             began: self.began,
             result: self.result,
         });
+    }
+}
+
+/// The counters of the engine that the reference model predicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct FailureCounts {
+    pub answers_not_sent: u64,
+    pub handlers_failed: u64,
+    pub given_up: u64,
+    pub audits_lost: u64,
+}
+
+impl From<Counters> for FailureCounts {
+    fn from(Counters { answers_not_sent, handlers_failed, given_up, audits_lost, .. }: Counters) -> Self {
+        Self { answers_not_sent, handlers_failed, given_up, audits_lost }
     }
 }

@@ -3,7 +3,7 @@
 use super::keys::RECEIPTS;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::keys::LINKS;
-use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
+use groundhog_engine::internal::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 
 pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     if load.rate_per_s <= 0.0 {

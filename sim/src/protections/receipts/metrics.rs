@@ -15,7 +15,7 @@ use crate::metrics::{DEVICE_BACKLOG, Gauge, Instrument, LostAnswer, Metrics, row
 use crate::program::prelude::*;
 use crate::protection::{Driver, Limit, Tokens, Usage};
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::receipts::events::ReceiptEvent;
+use groundhog_engine::internal::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
 use rustc_hash::FxHashMap;
 use std::any::Any;
@@ -57,7 +57,7 @@ pub(super) fn limits() -> Vec<Limit> {
             .set_by("ReceiptsConfig::seen_capacity")
             .sized(Usage::Evicts),
         Limit::without_key("max_backlog", Usage::Argument("device-backlog.peak"))
-            .set_by("Receipts::receive_within"),
+            .set_by("ReceiptsConfig::max_backlog"),
     ]
 }
 

@@ -25,8 +25,7 @@ use crate::program::{WITHHELD, settle_time};
 use crate::protection::Limit;
 use crate::world::World;
 use crate::world::liveness::{FailedRetry, Reason};
-use groundhog_engine::receipts::Dropped;
-use groundhog_engine::receipts::ReceiptsConfig;
+use groundhog_engine::receipts::{Dropped, ReceiptsConfig};
 use serde::Deserialize;
 use std::num::{NonZeroU32, NonZeroUsize};
 
@@ -66,6 +65,9 @@ impl Config {
         let timing = self.timing;
         ReceiptsConfig {
             waits: self.waits,
+            attempts: timing.attempts,
+            // The reference model has no such limit, so `edge_calls::backlog` tests it.
+            max_backlog: usize::MAX,
             seen_capacity: self.seen_capacity,
             deferred_capacity: self.deferred_capacity,
             introductions_per_s: self.introductions_per_s,

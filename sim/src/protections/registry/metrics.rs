@@ -9,8 +9,9 @@ use crate::figures::{ByName, Figure};
 use crate::ledger::event::Event;
 use crate::metrics::{FOOTPRINT, Gauge, Instrument, Measurements, Metrics, row_of_maxima};
 use crate::protection::{Content, Limit, Usage, Zero};
-use groundhog_engine::registry::events::RegistryEvent;
-use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, max_memory_bytes};
+use groundhog_engine::internal::registry::events::RegistryEvent;
+use groundhog_engine::internal::registry::max_memory_bytes;
+use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S};
 
 const HELD_IDS: Gauge = Gauge::new("held-ids", "ids held", "ids");
 

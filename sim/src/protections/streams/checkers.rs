@@ -25,7 +25,7 @@ use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
 use crate::units::{NodeId, SimTime};
 use adapter::MonitorChecker;
-use groundhog_engine::streams::quota::QuotaEviction;
+use groundhog_engine::internal::streams::quota::QuotaEviction;
 use std::any::Any;
 use std::sync::Arc;
 

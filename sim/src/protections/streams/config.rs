@@ -1,15 +1,7 @@
 //! The limits of the streams engines in a run: the plan's `config`, which is sampled from the `[config]`
 //! scenario keys.
-//!
-//! [`Config`] is part of a released API and cannot gain fields, so settings that were added later are in the
-//! `options` module.
 
 mod options;
-
-pub(super) use options::{
-    cancel_mail_per_mille, double_lane_window, nodes_without_store, read_tuning, send_buffer_bytes,
-    to_plan_entry,
-};
 
 use super::model::specified;
 use super::workload::{link_features, mail};
@@ -50,6 +42,9 @@ pub struct Config {
     /// The settings of mail for offline nodes, or `None` if no mail is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mail: Option<MailPlan>,
+    /// Further limits and settings.
+    #[serde(default, deserialize_with = "options::read", skip_serializing_if = "is_default")]
+    pub options: options::Options,
 }
 
 /// The defaults of the scenario keys.
@@ -66,6 +61,7 @@ impl Default for Config {
             slots: None,
             links: LinksPlan::default(),
             mail: None,
+            options: options::Options::default(),
         }
     }
 }
@@ -111,6 +107,7 @@ impl Quota {
 /// Samples the limits of one seed.
 pub(super) fn sample(draft: &Draft) -> Config {
     let mut dice = draft.dice("engines", 0);
+    let mail = mail::sample_settings(draft);
     Config {
         network_id: draft.roll(&CONFIG.network_id, &mut dice),
         stream_capacity: draft.roll(&CONFIG.stream_capacity, &mut dice),
@@ -121,7 +118,8 @@ pub(super) fn sample(draft: &Draft) -> Config {
         quota: sample_quota(draft),
         slots: sample_slot_limits(draft),
         links: link_features::sample_settings(draft),
-        mail: mail::sample_settings(draft),
+        mail,
+        options: options::sample(draft, mail.is_some()),
     }
 }
 

@@ -112,7 +112,7 @@ fn lifetimes_and_mail() -> Vec<Limit> {
             .set_by("Delegation::sign")
             .refuses(RefusalKind::DelegationExpired.id()),
         Limit::new(&CONFIG.custody_entries)
-            .set_by("Tuning::custody_entries")
+            .set_by("StreamsConfig::custody_entries")
             .measured_by(MAIL_IN_CUSTODY)
             .refuses("relay-custody-full")
             .filled_by_messages()

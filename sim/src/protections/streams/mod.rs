@@ -5,53 +5,50 @@
 //!
 //! This file lists the protection's scenario keys, bugs and invariants, and parses its plans.
 
-pub mod checkers;
-mod config;
+pub(crate) mod checkers;
+pub(crate) mod config;
 mod conformance;
-pub mod coverage;
+pub(crate) mod coverage;
 mod cycles;
-pub mod event;
-pub mod invariants;
+pub(crate) mod event;
+pub(crate) mod invariants;
 mod limits;
-pub mod metrics;
-pub mod model;
-pub mod monitor;
-pub mod ring;
+pub(crate) mod metrics;
+pub(crate) mod model;
+pub(crate) mod monitor;
+pub(crate) mod ring;
 #[cfg(test)]
 #[path = "tests/samples/mod.rs"]
 pub(crate) mod samples;
 mod subject;
 #[cfg(test)]
 mod tests;
-pub mod workload;
-mod world;
+pub(crate) mod workload;
+pub(crate) mod world;
 
-pub use world::transport_benchmark::run_transport_alone;
+#[cfg(test)]
+pub(crate) use world::transport_benchmark::run_transport_alone;
 
-pub use config::{Config, Quota};
-pub(crate) use workload::acts::ParsedAct;
-pub use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
+pub(crate) use config::{Config, Quota};
+pub(crate) use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
 pub use workload::benchmark_plans;
-pub use workload::fault::OwnFault;
-pub use workload::link_features::{ChunksPlan, LinksPlan, NamespacePlan, ReferencesPlan};
-pub use workload::mail::{MailAct, MailPlan};
-pub use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
-pub use workload::store_acts::{RecordOf, StoreAct};
+pub(crate) use workload::fault::OwnFault;
+#[cfg(test)]
+pub(crate) use workload::link_features::NamespacePlan;
+pub(crate) use workload::link_features::{ChunksPlan, LinksPlan, ReferencesPlan};
+pub(crate) use workload::mail::{MailAct, MailPlan};
+pub(crate) use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan};
+pub(crate) use workload::store_acts::{RecordOf, StoreAct};
 
-use self::workload::fault::ParsedFault;
-use self::workload::hostile::HostileBurst;
-use self::workload::shutdowns::Shutdown;
 use crate::invariants::of_world::{DELIVERS, READY, RESOURCES, REST, RESTART};
 use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merge_sections;
 use crate::plan::series::keys::with_series_keys;
-use crate::plan::{Entry, Fault, FaultKind, PlanError, keys};
+use crate::plan::{Entry, FaultKind, PlanError, keys};
 use crate::protection::Vocabulary;
 use crate::sorted::SortedMap;
-use crate::units::{ActionId, FaultId, NodeId};
-use groundhog_engine::streams::Tuning;
+use crate::units::{FaultId, NodeId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
@@ -99,7 +96,8 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         "lane_window",
         "send_buffer_bytes",
     ],
-    bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
+    bugs: [groundhog_engine::internal::store::bugs::ALL, groundhog_engine::internal::streams::bugs::ALL]
+        .concat(),
     detected_by: Some(invariants::catalogue::detected_by),
     // The world itself checks the last five, so the catalogue does not have them.
     invariants: invariants::catalogue::INVARIANTS
@@ -140,16 +138,7 @@ pub struct Plan {
     pub ring: Option<RingPlan>,
     /// Workload and adversary actions, in order of id.
     pub actions: Vec<Action>,
-    /// The streams-specific faults as the public methods show them.
     own_faults: SortedMap<FaultId, OwnFault>,
-    parsed_faults: SortedMap<FaultId, ParsedFault>,
-    pub(crate) hostile_bursts: SortedMap<ActionId, HostileBurst>,
-    /// The lease length, custody size and lane window of the engines.
-    tuning: Tuning,
-    /// The nodes that run without a store.
-    nodes_without_store: BTreeSet<NodeId>,
-    cancel_mail_per_mille: u64,
-    send_buffer_bytes: Option<std::num::NonZero<u32>>,
     extra_accounts: crate::plan::traffic::ExtraAccounts,
 }
 
@@ -171,32 +160,19 @@ impl Plan {
         let config = plan.config.read_cached().map_err(|error| PlanError::wrong("config", error))?;
         Ok(Self {
             actions: parse_actions(plan)?,
-            hostile_bursts: HostileBurst::read_all(plan, &config)?,
             extra_accounts: crate::plan::traffic::ExtraAccounts::of(plan),
-            cancel_mail_per_mille: config::cancel_mail_per_mille(plan, &config)?,
-            send_buffer_bytes: config::send_buffer_bytes(plan)?,
             config,
             ring,
             own_faults: parse_own_faults(plan)?,
-            parsed_faults: ParsedFault::read_all(plan)?,
-            tuning: config::read_tuning(plan)?,
-            nodes_without_store: config::nodes_without_store(plan)?,
             plan: Arc::clone(plan),
         })
     }
 
-    /// The content of a streams-specific fault, or `None` for a shutdown or a fault that all protections
-    /// share.
-    pub fn own(&self, fault: &Fault) -> Option<&OwnFault> {
-        self.own_faults.get(&fault.id)
-    }
-
-    /// The faults that change a store: each one's id, node and act, and how long the node is stopped, in
-    /// microseconds.
-    pub fn store_acts(&self) -> impl Iterator<Item = (FaultId, NodeId, &StoreAct, u64)> {
+    /// The faults that change a store: each one's id, node and act.
+    pub(crate) fn store_acts(&self) -> impl Iterator<Item = (FaultId, NodeId, &StoreAct)> {
         self.own_faults.iter().filter_map(|(id, fault)| match fault {
-            OwnFault::Store { node, act, stopped_us } => Some((*id, *node, act, *stopped_us)),
-            OwnFault::StallHandler { .. } => None,
+            OwnFault::Store { node, act, .. } => Some((*id, *node, act)),
+            OwnFault::Shutdown { .. } | OwnFault::StallHandler { .. } => None,
         })
     }
 }
@@ -211,16 +187,11 @@ fn parse_actions(plan: &crate::plan::Plan) -> Result<Vec<Action>, PlanError> {
     actions.collect()
 }
 
-/// Parses the faults that an [`OwnFault`] can hold, and skips the others.
 fn parse_own_faults(plan: &crate::plan::Plan) -> Result<SortedMap<FaultId, OwnFault>, PlanError> {
     let own_faults = plan.faults.iter().filter_map(|fault| {
         let FaultKind::Own(entry) = &fault.kind else { return None };
-        if Shutdown::is_kind_of(entry) {
-            return None;
-        }
-        let kinds = [&[Shutdown::KIND][..], &OwnFault::KINDS].concat();
         // If parsing fails because the kind is unknown, report that instead, with the list of valid kinds.
-        let to_plan_error = |error| match check_fault_kind(fault.id, entry, &kinds) {
+        let to_plan_error = |error| match check_fault_kind(fault.id, entry, &OwnFault::KINDS) {
             Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error).in_fault(fault.id),
             Err(unknown_kind) => unknown_kind,
         };

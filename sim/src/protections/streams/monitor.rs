@@ -102,7 +102,7 @@ impl Found {
     }
 
     /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
-    pub fn checked_if(&mut self, can_judge: bool) -> bool {
+    pub(crate) fn checked_if(&mut self, can_judge: bool) -> bool {
         self.core.cases.count(can_judge)
     }
 
@@ -150,7 +150,7 @@ impl Found {
 
     /// Counts a coverage point if the condition holds.
     #[inline]
-    pub fn reached_if(&mut self, condition: bool, point: CoveragePoint) {
+    pub(crate) fn reached_if(&mut self, condition: bool, point: CoveragePoint) {
         self.reached[point as usize] += u64::from(condition);
     }
 

@@ -7,8 +7,8 @@ use super::model::SharedModel;
 use crate::invariants::{EffectKind, Explanation, FileId, View};
 use crate::ledger::subject::ViolationSubject;
 use crate::units::{Life, NodeId, SimTime};
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::FileName;
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::store::name::FileName;
 
 /// One record of one node.
 #[derive(Clone, Copy, Debug)]

@@ -1,13 +1,8 @@
 //! The checks that run outside the ledger because they read the world itself, and what invariants see of it.
 
-#[cfg_attr(
-    not(feature = "default"),
-    allow(dead_code, unused_imports, reason = "only the built-in protections use all of it")
-)]
 pub(crate) mod liveness;
 pub(super) mod record;
 mod resources;
-#[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in stores use all of it"))]
 pub(crate) mod restarts;
 pub(crate) mod view;
 

@@ -15,7 +15,7 @@ use crate::words::counted;
 use crate::world::World;
 use crate::world::disk::Disk;
 use crate::world::nodes::NodeState;
-use groundhog_engine::store::name::{JOURNAL, is_note};
+use groundhog_engine::internal::store::name::{JOURNAL, is_note};
 
 #[derive(Default)]
 pub(in crate::world) struct ResourceAudit {

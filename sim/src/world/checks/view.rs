@@ -19,9 +19,9 @@ use crate::world::links::Links;
 use crate::world::nodes::NodeState;
 use crate::world::storage::Storage;
 use bytes::Bytes;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{
+use groundhog_engine::internal::store::name::{
     FileName, JOURNAL, JOURNAL_TEMPORARY, is_note, marker_path, record_path, with_record_path,
 };
 use groundhog_engine::units::{MonotonicNs, WallMs};
@@ -316,7 +316,7 @@ impl View for DiskView<'_> {
     }
 
     /// Asks a ready node for the state that it publishes to invariants, such as its counters.
-    fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
+    fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>> {
         let published_state = self.nodes[node.index()].state_provider.as_ref()?;
         published_state()
     }

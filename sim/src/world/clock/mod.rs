@@ -22,7 +22,7 @@ pub use tolerance::spread;
 
 use crate::plan::{ClockFault, ClockPlan, Death};
 pub use crate::units::EPOCH_MS;
-pub use crate::units::MAX_DRIFT_PPM;
+pub(crate) use crate::units::MAX_DRIFT_PPM;
 use crate::units::{FaultId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use smallvec::SmallVec;
@@ -108,7 +108,7 @@ impl Clock {
     /// The first true time from `now` on at which the monotonic clock reads at least `at`, capped at the
     /// next full century. Returns `None` while the machine is paused. The result is valid until a
     /// [`ClockChange`] reports `monotonic_changed`.
-    pub fn monotonic_reaches(&self, now: SimTime, at: MonotonicNs) -> Option<SimTime> {
+    pub(crate) fn monotonic_reaches(&self, now: SimTime, at: MonotonicNs) -> Option<SimTime> {
         let rate = self.monotonic_rate();
         if rate == 0 {
             return None;
@@ -159,7 +159,7 @@ impl Clock {
     ///
     /// # Panics
     /// If called after quiescence.
-    pub fn begin_fault(&mut self, now: SimTime, id: FaultId, fault: ClockFault) -> ClockChange {
+    pub(crate) fn begin_fault(&mut self, now: SimTime, id: FaultId, fault: ClockFault) -> ClockChange {
         assert!(!self.quiesced, "no fault follows quiescence");
         self.apply_change(now, |clock| {
             if let ClockFault::Step { by_ms } = fault {
@@ -175,7 +175,7 @@ impl Clock {
 
     /// Ends a fault, if it is active. A clock that was frozen or set back at boot steps to the time that it
     /// would show without the fault.
-    pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> ClockChange {
+    pub(crate) fn end_fault(&mut self, now: SimTime, id: FaultId) -> ClockChange {
         self.apply_change(now, |clock| {
             let Some(index) = clock.faults.iter().position(|active| active.id == id) else { return };
             let ended = clock.faults.remove(index);

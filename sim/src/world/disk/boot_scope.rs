@@ -93,7 +93,7 @@ impl Scope {
 impl Disk {
     /// Whether executing this operation now could affect the next boot.
     pub(super) fn affects_next_boot(&self, is_unread: IsDeletedUnread<'_>, request: &Request) -> bool {
-        // Only basic requests are analysed: operations on names, and plain reads, writes and flushes. Any
+        // Only operations on names, and plain writes and flushes, are analysed. Any
         // other request, such as an append or a hard link, counts if it changes the disk at all.
         let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::new(self, is_unread);

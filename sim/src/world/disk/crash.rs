@@ -50,7 +50,7 @@ impl Disk {
     }
 
     /// Makes the changes that `choose` selects durable, together with those that they depend on.
-    pub fn write_back(&mut self, choose: Choose<'_>) {
+    pub(crate) fn write_back(&mut self, choose: Choose<'_>) {
         for operation in self.name_changes.keys().copied().collect::<Vec<_>>() {
             // Skip a change that was already written as a dependency, or that a failed flush marked clean.
             if self.name_changes.get(&operation).is_none_or(|change| change.flush_failed) {
@@ -71,7 +71,7 @@ impl Disk {
 
     /// The choices that a power failure now would make: name changes in their original order, then those of
     /// each file.
-    pub fn pending_choices(&self) -> Vec<Choice> {
+    pub(crate) fn pending_choices(&self) -> Vec<Choice> {
         let names = self.name_changes.keys().map(|operation| Choice::Name { operation: *operation });
         let mut choices: Vec<_> = names.collect();
         for id in self.pending_files() {

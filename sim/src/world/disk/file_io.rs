@@ -163,9 +163,7 @@ impl Disk {
         // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a
         // rename does.
         let has_changed = || has_writes || self.name_changes.values().any(|change| change.inode == inode);
-        // Older plans lack the rule `fsync_needs_change`, and in them every fsync commits the journal.
-        let always_commits = !self.fsync_needs_change;
-        let syncs_inode = || scope == FlushScope::All && (always_commits || has_changed());
+        let syncs_inode = || scope == FlushScope::All && (self.legacy.every_fsync_commits || has_changed());
         self.profile == DiskProfile::Ordered && (syncs_inode() || is_resized || is_new())
     }
 

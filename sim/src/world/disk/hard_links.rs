@@ -42,7 +42,7 @@ mod tests {
     use super::*;
     use crate::plan::DiskProfile;
     use crate::world::disk::{Choice, DiskConfig, LostKind, Request};
-    use groundhog_engine::host::disk::{DiskRequest, FileHandle, FileRequest};
+    use groundhog_engine::host::disk::{DiskRequest, FileHandle};
 
     fn path(name: &str) -> DiskPath {
         DiskPath::new(name)
@@ -79,7 +79,7 @@ mod tests {
         for is_fsync in [true, false] {
             let (mut disk, file) = disk_with_pending_link(DiskProfile::Ordered);
             let fsync = Request::Basic(DiskRequest::Flush { file });
-            let flush = if is_fsync { fsync } else { Request::File(FileRequest::FlushData { file }) };
+            let flush = if is_fsync { fsync } else { Request::Basic(DiskRequest::FlushData { file }) };
             disk.execute(&flush, None).unwrap();
             // Every unflushed change is lost.
             disk.power_failure(&mut |_| false);

@@ -6,28 +6,23 @@
 
 use super::{Disk, Request};
 use crate::sorted::SortedMap;
-use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileRequest};
+use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 
 /// The spelling that a rename gave to each name, by lower-case path.
 pub(super) type Spellings = SortedMap<DiskPath, String>;
 
 impl Disk {
     /// Makes names ignore ASCII case. Call this before creating files.
-    pub fn ignore_case(&mut self) {
+    pub(crate) fn ignore_case(&mut self) {
         self.spellings = Some(Spellings::new());
     }
 
-    /// The request with its paths in lower case. `None` if the volume is case-sensitive or the request is a
-    /// file request without a path.
+    /// The request with its paths in lower case. `None` if the volume is case-sensitive.
     pub(super) fn with_lowercase_paths(&self, request: &Request) -> Option<Request> {
         // Only a case-insensitive volume has spellings.
         self.spellings.as_ref()?;
         match request {
             Request::Basic(request) => Some(Request::Basic(lowercase_basic_request(request))),
-            Request::File(FileRequest::OpenWith { path, options }) => {
-                Some(Request::File(FileRequest::OpenWith { path: lowercase(path), options: *options }))
-            }
-            Request::File(_) => None,
             Request::Link { from, to } => Some(Request::Link { from: lowercase(from), to: lowercase(to) }),
             Request::RenameDirectory { from, to } => {
                 Some(Request::RenameDirectory { from: lowercase(from), to: lowercase(to) })
@@ -61,13 +56,18 @@ fn lowercase_basic_request(request: &DiskRequest) -> DiskRequest {
         DiskRequest::Write { .. }
         | DiskRequest::Flush { .. }
         | DiskRequest::Read { .. }
-        | DiskRequest::Length { .. } => {}
+        | DiskRequest::Length { .. }
+        | DiskRequest::Append { .. }
+        | DiskRequest::ReadAt { .. }
+        | DiskRequest::SetLen { .. }
+        | DiskRequest::FlushData { .. } => {}
         DiskRequest::Rename { from, to } => {
             *from = lowercase(from);
             *to = lowercase(to);
         }
         DiskRequest::Create { path }
         | DiskRequest::Open { path }
+        | DiskRequest::OpenWith { path, .. }
         | DiskRequest::Remove { path }
         | DiskRequest::CreateDirectory { path }
         | DiskRequest::List { path }

@@ -43,7 +43,7 @@ impl Disk {
     /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
     /// file and `Some(None)` an unreadable one. If the file has more than ten pending sizes and sectors, the
     /// result has only the states after each whole operation.
-    pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
+    pub(crate) fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
         self.surviving_at(path.as_str())
     }
 
@@ -89,12 +89,12 @@ impl Disk {
 
     /// Makes [`Disk::counted_files`] include files created in `directory` from now on whose names
     /// pass `accepts_name`. Streams uses this to measure the size of a node's store.
-    pub fn count_files(&mut self, directory: DiskPath, accepts_name: fn(&str) -> bool) {
+    pub(crate) fn count_files(&mut self, directory: DiskPath, accepts_name: fn(&str) -> bool) {
         self.count_filter = Some(CountFilter { directory, accepts_name });
     }
 
     /// The number and total length of the counted files that are visible now.
-    pub fn counted_files(&self) -> (u64, u64) {
+    pub(crate) fn counted_files(&self) -> (u64, u64) {
         let mut file_count = 0;
         let mut total_bytes = 0;
         for (_, entry) in self.entries.iter() {
@@ -125,7 +125,7 @@ impl Disk {
     }
 
     /// The paths in a directory that a reader sees now, with their kinds, in no order.
-    pub fn visible_names(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, EntryKind)> {
+    pub(crate) fn visible_names(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, EntryKind)> {
         self.names_in(directory).map(|(path, inode)| {
             (path, if self.is_directory(inode) { EntryKind::Directory } else { EntryKind::File })
         })

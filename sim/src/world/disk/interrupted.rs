@@ -20,14 +20,9 @@ const NO_FAULT: Option<&OpFault> = None;
 
 impl Disk {
     /// Applies the parts of an interrupted operation that `choose` selects.
-    pub fn apply_partly(&mut self, request: &DiskRequest, choose: Choose<'_>) {
+    #[cfg(test)]
+    pub(crate) fn apply_partly(&mut self, request: &DiskRequest, choose: Choose<'_>) {
         self.interrupt(&Request::Basic(request.clone()), choose);
-    }
-
-    /// The choices that [`Disk::apply_partly`] would ask for, in order. Empty if the operation changes
-    /// nothing.
-    pub fn partly_choices(&self, request: &DiskRequest) -> Vec<Choice> {
-        self.interruption_choices(&Request::Basic(request.clone()))
     }
 
     /// Like [`Disk::apply_partly`], for any kind of request. Each choice contains its operation's number.
@@ -42,7 +37,7 @@ impl Disk {
         let Ok(inode) = self.writable_inode(file) else { return };
         let explicit_offset = write_offset(request);
         let offset = explicit_offset.unwrap_or(self.content(inode).visible.len() as u64);
-        if self.page_prefixes {
+        if !self.legacy.torn_pages {
             // The write may start within its first page.
             let page_count = count_leading_chosen(choices, choose);
             let prefix_length = (page_count * PAGE).saturating_sub(offset % PAGE);
@@ -100,10 +95,10 @@ impl Disk {
         };
         let Ok(inode) = self.writable_inode(file) else { return Vec::new() };
         let inode_number = self.inodes[inode].number;
-        let unit_bytes = if self.page_prefixes { PAGE } else { SECTOR };
+        let unit_bytes = if self.legacy.torn_pages { SECTOR } else { PAGE };
         // The real offset of an append depends on which other appends in flight take effect. Its choices must
         // not, so they assume a fixed offset. With pages, that is the one at which it spans the most pages.
-        let assumed_append_offset = if self.page_prefixes { PAGE - 1 } else { 0 };
+        let assumed_append_offset = if self.legacy.torn_pages { 0 } else { PAGE - 1 };
         let offset = write_offset(request).unwrap_or(assumed_append_offset);
         let end = offset.saturating_add(bytes.len() as u64);
         let units = if bytes.is_empty() { 0..0 } else { offset / unit_bytes..end.div_ceil(unit_bytes) };

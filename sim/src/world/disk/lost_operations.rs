@@ -77,7 +77,7 @@ impl Disk {
     }
 
     /// The operations that the latest power failure undid, in their original order.
-    pub fn lost_operations(&self) -> &[LostOperation] {
+    pub(crate) fn lost_operations(&self) -> &[LostOperation] {
         &self.lost_operations
     }
 

@@ -13,7 +13,7 @@ use groundhog_engine::host::disk::DiskPath;
 impl Disk {
     /// Flips a bit of a file's durable content. `bit` is taken modulo the number of bits. Returns `false` if
     /// the file is missing or has no durable data.
-    pub fn flip_bit(&mut self, path: &DiskPath, bit: u64) -> bool {
+    pub(crate) fn flip_bit(&mut self, path: &DiskPath, bit: u64) -> bool {
         let Some(inode) = self.visible_file_inode(path) else { return false };
         let content = self.content_mut(inode);
         let before = content.version();
@@ -33,7 +33,7 @@ impl Disk {
 
     /// Makes a sector of a file unreadable. `sector` is taken modulo the number of sectors. Returns `false`
     /// if the file is missing or has no durable sectors.
-    pub fn break_sector(&mut self, path: &DiskPath, sector: u32) -> bool {
+    pub(crate) fn break_sector(&mut self, path: &DiskPath, sector: u32) -> bool {
         let Some(inode) = self.visible_file_inode(path) else { return false };
         let content = self.content_mut(inode);
         let before = content.version();
@@ -90,7 +90,7 @@ impl Disk {
     /// Ends the disk's faults when the run enters its final, fault-free phase. Bad sectors become readable
     /// again with the data last written to them, and earlier flush errors are no longer reported. Other
     /// damage remains.
-    pub fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         self.handles.values_mut().for_each(|open| open.has_unreported_error = false);
         for content in self.inodes.values_mut().filter_map(|inode| inode.file.as_mut()) {
             if !content.durable.bad_sectors.is_empty() {

@@ -67,7 +67,7 @@ pub use stored_file::SECTOR_BYTES;
 
 use super::slab::Slab;
 use crate::plan::DiskProfile;
-use crate::plan::crash_model::CrashModel;
+use crate::plan::crash_model::LegacyRules;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::random::RandomSource;
 use crate::sorted::SortedMap;
@@ -168,10 +168,7 @@ pub struct Disk {
     garbage: Option<RandomSource>,
     /// When the pages of a failed flush leave the cache.
     eviction: Eviction,
-    /// Whether an interrupted write leaves a prefix of whole pages, rather than any subset of its sectors.
-    page_prefixes: bool,
-    /// Whether, on the `ordered` profile, an fsync commits name changes only if its file has changed.
-    fsync_needs_change: bool,
+    pub(crate) legacy: LegacyRules,
     /// What the latest power failure undid.
     lost_operations: Vec<LostOperation>,
     /// What faults did to the files.
@@ -207,8 +204,7 @@ impl Disk {
             count_filter: None,
             garbage: None,
             eviction: Eviction::Never,
-            page_prefixes: false,
-            fsync_needs_change: false,
+            legacy: LegacyRules::default(),
             lost_operations: Vec::new(),
             history: History::default(),
         };
@@ -291,13 +287,8 @@ impl Disk {
         self.max_file_length = length;
     }
 
-    pub(crate) const fn set_crash_model(&mut self, model: &CrashModel) {
-        self.page_prefixes = model.page_prefixes;
-        self.fsync_needs_change = model.fsync_needs_change;
-    }
-
     /// Whether a fault has made the file system read-only until the next boot.
-    pub const fn is_read_only(&self) -> bool {
+    pub(crate) const fn is_read_only(&self) -> bool {
         self.read_only
     }
 

@@ -8,20 +8,12 @@ use super::file_io::FlushScope;
 use super::handles::Access;
 use super::{Disk, Request};
 use crate::plan::{DiskFault, DiskOperation};
-use groundhog_engine::host::disk::{
-    DiskAnswer, DiskError, DiskErrorKind, DiskRequest, FileRequest, OpenOptions,
-};
+use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskRequest, OpenOptions};
 
 /// Whether an operation can change what the next boot finds.
-pub const fn changes_the_disk(request: &DiskRequest) -> bool {
-    !matches!(
-        request,
-        DiskRequest::Open { .. }
-            | DiskRequest::Read { .. }
-            | DiskRequest::Length { .. }
-            | DiskRequest::List { .. }
-            | DiskRequest::LockDirectory { .. }
-    )
+pub fn changes_the_disk(request: &DiskRequest) -> bool {
+    use DiskOperation::{Length, List, LockDirectory, Open, Read};
+    !matches!(request.into(), Open | Read | Length | List | LockDirectory)
 }
 
 /// The result of an operation, before its name and path are added to an error.
@@ -55,34 +47,11 @@ impl Disk {
     /// # Panics
     /// If the fault does not apply to this kind of operation. See [`DiskFault::strikes`].
     pub fn apply(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Result<DiskAnswer, DiskError> {
-        self.execute_checked(&Request::Basic(request.clone()), fault)
-    }
-
-    /// Like [`Disk::apply`], for a [`FileRequest`].
-    ///
-    /// # Errors
-    /// The operation's [`DiskError`].
-    ///
-    /// # Panics
-    /// If the fault does not apply to this kind of operation.
-    pub fn apply_file(
-        &mut self,
-        request: &FileRequest,
-        fault: Option<&OpFault>,
-    ) -> Result<DiskAnswer, DiskError> {
-        self.execute_checked(&Request::File(request.clone()), fault)
-    }
-
-    /// Like [`Disk::execute`], but panics if the fault does not apply to the request.
-    fn execute_checked(
-        &mut self,
-        request: &Request,
-        fault: Option<&OpFault>,
-    ) -> Result<DiskAnswer, DiskError> {
+        let request = Request::Basic(request.clone());
         // A plan can restrict a fault to a list of operations. An empty list restricts nothing.
-        let applies = |fault: &OpFault| request.is_affected_by(fault.kind, &[], self.is_dsync(request));
+        let applies = |fault: &OpFault| request.is_affected_by(fault.kind, &[], self.is_dsync(&request));
         assert!(fault.is_none_or(applies), "{fault:?} cannot strike {request:?}");
-        self.execute(request, fault)
+        self.execute(&request, fault)
     }
 
     /// Numbers and executes one operation, with `fault` applied to it.
@@ -110,7 +79,6 @@ impl Disk {
             | Some(DiskFault::MisdirectedWrite | DiskFault::WriteBack)
             | Some(DiskFault::Slow { .. } | DiskFault::Stuck { .. }) => match request {
                 Request::Basic(request) => self.execute_basic(request, fault),
-                Request::File(request) => self.execute_file(request, fault),
                 Request::Link { from, to } => self.link(from, to),
                 Request::RenameDirectory { from, to } => self.rename_directory(from, to),
             },
@@ -122,24 +90,6 @@ impl Disk {
             let (operation, path) = request.describe(|file| self.path_of_handle(file));
             DiskError { kind, operation, path }
         })
-    }
-
-    fn execute_file(&mut self, request: &FileRequest, fault: Option<&OpFault>) -> Outcome {
-        match request {
-            FileRequest::OpenWith { path, options } => {
-                self.open_with(path, *options, Access::ReadingAndWriting)
-            }
-            FileRequest::Append { file, bytes } => {
-                self.write_at(*file, self.length(*file)?, bytes, fault)?;
-                self.length(*file).map(DiskAnswer::Length)
-            }
-            FileRequest::ReadAt { file, offset, length } => self.read_at(*file, *offset, *length),
-            FileRequest::SetLen { file, length } => self.set_len(*file, *length),
-            FileRequest::FlushData { file } => {
-                self.flush_file(*file, FlushScope::Data, fault.map(|fault| fault.kind))
-            }
-            other => unreachable!("the simulated disk does not implement {other:?}"),
-        }
     }
 
     fn execute_basic(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Outcome {
@@ -163,6 +113,16 @@ impl Disk {
             DiskRequest::FlushDirectory { path } => self.execute_directory_flush(path, fault_kind),
             DiskRequest::LockDirectory { path } => self.lock_directory(path),
             DiskRequest::RemoveDirectory { path } => self.remove_directory(path),
+            DiskRequest::OpenWith { path, options } => {
+                self.open_with(path, *options, Access::ReadingAndWriting)
+            }
+            DiskRequest::Append { file, bytes } => {
+                self.write_at(*file, self.length(*file)?, bytes, fault)?;
+                self.length(*file).map(DiskAnswer::Length)
+            }
+            DiskRequest::ReadAt { file, offset, length } => self.read_at(*file, *offset, *length),
+            DiskRequest::SetLen { file, length } => self.set_len(*file, *length),
+            DiskRequest::FlushData { file } => self.flush_file(*file, FlushScope::Data, fault_kind),
         }
     }
 

@@ -1,25 +1,28 @@
 //! One type for all kinds of request that the simulated disk accepts.
 //!
-//! The engine's host interface has two request enums, and external programs also make hard links and rename
+//! The engine's host interface has [`DiskRequest`], and external programs also make hard links and rename
 //! directories. [`Request`] wraps them all, so that queueing, faults and crashes handle them alike.
 
 use super::{Disk, changes_the_disk};
 use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
-use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileRequest};
+use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle};
 
 const MIN_SHARED_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    /// An operation on names or directories, or a plain open, read, write or flush.
     Basic(DiskRequest),
-    /// An operation for in-place updates, such as an append, a resize or an fdatasync.
-    File(FileRequest),
     /// A hard link, which only external programs make.
-    Link { from: DiskPath, to: DiskPath },
+    Link {
+        from: DiskPath,
+        to: DiskPath,
+    },
     /// The rename of a directory, which only external programs make.
-    RenameDirectory { from: DiskPath, to: DiskPath },
+    RenameDirectory {
+        from: DiskPath,
+        to: DiskPath,
+    },
 }
 
 impl Request {
@@ -27,16 +30,6 @@ impl Request {
     pub fn operation(&self) -> DiskOperation {
         match self {
             Self::Basic(request) => request.into(),
-            Self::File(FileRequest::OpenWith { options, .. }) => {
-                if options.may_create() || options.truncate {
-                    DiskOperation::Create
-                } else {
-                    DiskOperation::Open
-                }
-            }
-            Self::File(FileRequest::ReadAt { .. }) => DiskOperation::Read,
-            Self::File(FileRequest::FlushData { .. }) => DiskOperation::Flush,
-            Self::File(_) => DiskOperation::Write,
             Self::Link { .. } => DiskOperation::Create,
             Self::RenameDirectory { .. } => DiskOperation::Rename,
         }
@@ -45,8 +38,9 @@ impl Request {
     /// The file and the data of a write or an append.
     pub const fn payload(&self) -> Option<(FileHandle, &Bytes)> {
         match self {
-            Self::Basic(DiskRequest::Write { file, bytes, .. })
-            | Self::File(FileRequest::Append { file, bytes }) => Some((*file, bytes)),
+            Self::Basic(DiskRequest::Write { file, bytes, .. } | DiskRequest::Append { file, bytes }) => {
+                Some((*file, bytes))
+            }
             _ => None,
         }
     }
@@ -69,7 +63,6 @@ impl Request {
     pub fn changes_the_disk(&self) -> bool {
         match self {
             Self::Basic(request) => changes_the_disk(request),
-            Self::File(_) => !matches!(self.operation(), DiskOperation::Open | DiskOperation::Read),
             Self::Link { .. } | Self::RenameDirectory { .. } => true,
         }
     }
@@ -95,7 +88,6 @@ impl Request {
     ) -> (&'static str, DiskPath) {
         match self {
             Self::Basic(request) => (request.id(), request.path(path_of_handle)),
-            Self::File(request) => (request.id(), request.path(path_of_handle)),
             Self::Link { to, .. } => ("link", to.clone()),
             Self::RenameDirectory { to, .. } => ("rename", to.clone()),
         }

@@ -18,7 +18,7 @@ use super::stored_file::{SECTOR_BYTES, StoredFile};
 use super::{Disk, EntryId, InodeId};
 use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::store::name::is_note;
+use groundhog_engine::internal::store::name::is_note;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;

@@ -188,7 +188,7 @@ impl World {
         }
         // The node is down. A crash that is aimed at one particular boot cannot move to the next one.
         let is_aimed_at_a_boot = fault.at.life().is_some();
-        if self.plan.crash_model().waits_for_restart && !is_aimed_at_a_boot {
+        if !self.plan.crashes.legacy.drops_crash_while_down && !is_aimed_at_a_boot {
             self.faults.crashes.deferred.entry(node).or_default().push(fault_index);
         }
     }

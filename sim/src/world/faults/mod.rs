@@ -120,7 +120,7 @@ impl World {
     }
 
     /// Ends the fault at `index` in the plan, if it is active.
-    pub fn end_fault(&mut self, index: usize) {
+    pub(crate) fn end_fault(&mut self, index: usize) {
         let was_active = std::mem::replace(&mut self.faults.is_active[index], false);
         if !was_active {
             return;

@@ -5,7 +5,7 @@
 
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
-use crate::plan::Plan;
+use crate::plan::{Plan, When};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{Life, NodeId};
 use crate::world::nodes::NodeState;
@@ -20,7 +20,7 @@ impl ExposedResults {
     /// `None` if neither a sweep nor a fault needs the counts.
     pub fn new(plan: &Plan, lists_crash_points: bool, events: EventMask) -> Option<Self> {
         let is_needed =
-            lists_crash_points || plan.faults.iter().any(|fault| fault.at.result_number().is_some());
+            lists_crash_points || plan.faults.iter().any(|fault| matches!(fault.at, When::Result { .. }));
         is_needed.then(|| Self { events, uncounted: SortedSet::new(), counts: SortedMap::new() })
     }
 

@@ -53,7 +53,7 @@ impl WaitingFaults {
                 When::Time { .. } => continue,
                 When::Operation { operation, .. } => (TriggerPoint::Operation(operation), None, 1),
                 When::Step { step, table, count, .. } => (TriggerPoint::Step(step), table, count),
-                _ if let Some(number) = fault.at.result_number() => (TriggerPoint::Result(number), None, 1),
+                When::Result { number, .. } => (TriggerPoint::Result(number), None, 1),
                 When::Poll { poll, .. } => (TriggerPoint::Poll(poll), None, 1),
             };
             waiting.add((node, life, point), WaitingFault { index, table, remaining });

@@ -76,7 +76,7 @@ impl Network {
 
     /// Connects all linked nodes that are ready and not connected, unless a fault prevents it. Returns one
     /// end of each new connection, and the connection as that end sees it.
-    pub fn connect_ready(&mut self) -> Vec<(NodeId, Connection)> {
+    pub(crate) fn connect_ready(&mut self) -> Vec<(NodeId, Connection)> {
         let links = 0..u32::try_from(self.links.len()).expect("links are bounded by the plan");
         let opened = links.filter_map(|link_index| {
             let node = self.links[link_index as usize].plan.a;
@@ -108,7 +108,7 @@ impl Network {
 
     /// Closes the connections of a crashed node, losing the frames in flight or held on them. Does nothing if
     /// the node was not ready.
-    pub fn disconnect_crashed(&mut self, node: NodeId) -> Closed {
+    pub(crate) fn disconnect_crashed(&mut self, node: NodeId) -> Closed {
         let mut closed = Closed::default();
         let was_ready = std::mem::replace(&mut self.ready[node.index()], false);
         if !was_ready {
@@ -181,14 +181,14 @@ impl Network {
     ///
     /// # Panics
     /// If an end of the link is not a node of the network.
-    pub fn on_demand(&mut self, plan: LinkPlan) {
+    pub(crate) fn on_demand(&mut self, plan: LinkPlan) {
         if !self.are_linked(plan.a, plan.b) {
             self.add(Link { on_demand: true, ..Link::new(plan) });
         }
     }
 
     /// Why a message is lost if there is no connection from one node to another.
-    pub fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
+    pub(crate) fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
         let mut directions = self.links_between(from, to).flat_map(|(_, link)| &link.directions);
         if !self.ready[from.index()] {
             LossCause::NOT_READY

@@ -16,7 +16,7 @@ impl Network {
     ///
     /// # Panics
     /// If there is no such link, or the fault is already active.
-    pub fn begin_fault(
+    pub(crate) fn begin_fault(
         &mut self,
         id: FaultId,
         (from, to): (NodeId, NodeId),
@@ -49,7 +49,7 @@ impl Network {
 
     /// Ends a fault, if it is active. Returns new delivery times for the frames that it held or slowed, which
     /// the caller must schedule.
-    pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> Vec<Scheduled> {
+    pub(crate) fn end_fault(&mut self, now: SimTime, id: FaultId) -> Vec<Scheduled> {
         let mut scheduled = Vec::new();
         for index in self.faults.remove(&id).unwrap_or_default() {
             let link = &mut self.links[index as usize];
@@ -65,7 +65,7 @@ impl Network {
     }
 
     /// Whether a fault stalls the receiver of a frame that its transport has already accepted.
-    pub fn is_receiver_stalled(&self, frame: &Frame) -> bool {
+    pub(crate) fn is_receiver_stalled(&self, frame: &Frame) -> bool {
         let direction = &self.links[frame.link as usize].directions[frame.side];
         direction.conditions.stalls_receiver(frame.sent.channel)
     }
@@ -82,7 +82,7 @@ impl Network {
     }
 
     /// Whether no fault is active and no frame is held.
-    pub fn is_healed(&self) -> bool {
+    pub(crate) fn is_healed(&self) -> bool {
         self.faults.is_empty() && self.links.iter().all(|link| self.is_link_healed(link))
     }
 

@@ -90,7 +90,7 @@ pub struct ReturnPath {
 
 impl Frame {
     /// The path for its credit and its delivery notice.
-    pub const fn return_path(&self) -> ReturnPath {
+    pub(crate) const fn return_path(&self) -> ReturnPath {
         ReturnPath {
             origin_end: self.sent.from,
             receiving_end: self.sent.to,

@@ -24,9 +24,12 @@ pub use connection::{Closed, Connection};
 pub use frame::{
     Frame, FrameHandle, FrameMetadata, LinkGeneration, Outgoing, REPLAYED, ReturnPath, Scheduled,
 };
-pub use link::MAX_CHANNELS;
-pub use signal::{IDLE_TIMEOUT_NS, RETRY_NS, Signal, SignalArrival, SignalKind, UnnoticedClose};
-pub use transmission::{Delivery, MAX_FRAMES_PER_DIRECTION, Sent};
+#[cfg(test)]
+pub use signal::IDLE_TIMEOUT_NS;
+pub use signal::{RETRY_NS, Signal, SignalArrival, SignalKind, UnnoticedClose};
+#[cfg(test)]
+pub use transmission::MAX_FRAMES_PER_DIRECTION;
+pub use transmission::{Delivery, Sent};
 
 use crate::plan::LinkPlan;
 use crate::random::RandomSource;
@@ -118,7 +121,7 @@ impl Network {
     }
 
     /// Whether there is a link between two nodes.
-    pub fn are_linked(&self, node: NodeId, peer: NodeId) -> bool {
+    pub(crate) fn are_linked(&self, node: NodeId, peer: NodeId) -> bool {
         self.links_between(node, peer).next().is_some()
     }
 

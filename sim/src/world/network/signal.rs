@@ -76,7 +76,7 @@ impl Network {
 
     /// Attempts to deliver a signal that is due. Signals are subject to latency and to the active delay
     /// faults of their direction, but use no bandwidth.
-    pub fn signal_arrives(&self, now: SimTime, signal: &Signal) -> SignalArrival {
+    pub(crate) fn signal_arrives(&self, now: SimTime, signal: &Signal) -> SignalArrival {
         let Some(link) = self.link_of(&signal.path) else { return SignalArrival::Gone };
         let conditions = link.directions[signal.path.side].conditions;
         let arrival_time = arrival_time(link, signal, conditions.delay_ns);
@@ -99,7 +99,7 @@ impl Network {
     /// Returns `None` if the node has now noticed that its peer closed the connection, and otherwise the time
     /// at which to ask again. It notices when the peer's notification arrives. If the link is partitioned or
     /// the peer is silent because it has no power, it notices after [`IDLE_TIMEOUT_NS`].
-    pub fn notices_later(
+    pub(crate) fn notices_later(
         &self,
         now: SimTime,
         unnoticed: &UnnoticedClose,

@@ -87,7 +87,6 @@ impl Network {
     /// When at most `bytes` will be waiting to leave the sender of a connection, or `None` if it is closed.
     ///
     /// The frames of a stalled channel have left, so they take no room from other channels.
-    #[cfg_attr(not(feature = "streams"), expect(dead_code, reason = "only streams has a send buffer"))]
     pub(crate) fn drains_to(
         &self,
         bytes: u32,

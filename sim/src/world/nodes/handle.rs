@@ -57,19 +57,11 @@ impl Node {
     }
 
     /// Gives a second name to a file. [`Host`] has no such operation.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only external programs make hard links")
-    )]
     pub(crate) async fn link(&self, from: DiskPath, to: DiskPath) -> Result<(), DiskError> {
         self.machine.submit(Request::Link { from, to }).await.map(drop)
     }
 
     /// Renames a directory. [`Host`] renames only files.
-    #[cfg_attr(
-        not(feature = "external"),
-        expect(dead_code, reason = "only external programs rename directories")
-    )]
     pub(crate) async fn rename_directory(&self, from: DiskPath, to: DiskPath) -> Result<(), DiskError> {
         self.machine.submit(Request::RenameDirectory { from, to }).await.map(drop)
     }
@@ -108,7 +100,7 @@ impl Node {
 
     /// Reports that the engines failed to open. The process exits and restarts a little later. `reason` is in
     /// kebab case.
-    pub fn open_failed(&self, reason: &'static str) {
+    pub(crate) fn open_failed(&self, reason: &'static str) {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             world.record(&Event::OpenFailed { node, life, reason });

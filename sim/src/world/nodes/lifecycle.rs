@@ -7,7 +7,6 @@ use super::Status;
 use super::machine::SimMachine;
 use super::panics::Panic;
 use super::tasks::IncarnationState;
-use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::{Event, LastStep};
@@ -15,9 +14,11 @@ use crate::metrics::{Attack, Site};
 use crate::plan::{Death, Fault, FaultKind};
 use crate::units::{Life, NodeId};
 use crate::world::disk::{Disk, EffectOrigin};
+use crate::world::nodes::unsimulated_notes::UnsimulatedNotes;
 use crate::world::storage::Survival;
 use crate::world::{Node, Shared, World};
-use groundhog_engine::host::observe::{CommitEvent, Step};
+use groundhog_engine::host::observe::Step;
+use groundhog_engine::internal::host::observe::CommitEvent;
 use std::sync::Arc;
 
 /// The delay before a node restarts after it failed to open or panicked.
@@ -25,12 +26,12 @@ pub(in crate::world) const REOPEN_AFTER_US: u64 = 50_000;
 
 impl World {
     /// Whether this incarnation of the node is running.
-    pub fn is_alive(&self, node: NodeId, life: Life) -> bool {
+    pub(crate) fn is_alive(&self, node: NodeId, life: Life) -> bool {
         self.nodes[node.index()].is_alive(life)
     }
 
     /// Whether any incarnation of the node is running.
-    pub fn is_up(&self, node: NodeId) -> bool {
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
         self.nodes[node.index()].status != Status::Down
     }
 
@@ -109,7 +110,7 @@ impl World {
     }
 
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
-    pub fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
+    pub(crate) fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
         let survival = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);
         self.end_incarnation(death, down_us, survival);
     }
@@ -117,7 +118,7 @@ impl World {
     /// Replaces a node's disk with a copy taken earlier, including all data that was visible then. A running
     /// node crashes first, and its next incarnation opens the copy. A node that is down stays down until its
     /// scheduled boot.
-    pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
+    pub(crate) fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
         self.count_attack(Attack::RESTORED_BACKUP, Site::Node(node));
         self.record_stopping(node, Attack::RESTORED_BACKUP);
         if self.is_up(node) {

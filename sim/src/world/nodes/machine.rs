@@ -9,19 +9,20 @@
 use super::processor::cost_ns;
 use super::ready_tasks::ReadyTasks;
 use super::tasks::{IncarnationState, NodeTask};
-use crate::compat::recreated_directory::Claim;
-use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
 use crate::units::{Life, NodeId};
 use crate::world::completions::SlotKey;
 use crate::world::disk::Request;
+use crate::world::nodes::recreated_directory::Claim;
+use crate::world::nodes::unsimulated_notes::UnsimulatedNotes;
 use crate::world::{Shared, World};
 use futures_util::future::BoxFuture;
-use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle, FileRequest};
-use groundhog_engine::host::observe::{CommitEvent, Reported};
+use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskRequest, FileHandle};
+use groundhog_engine::host::observe::Reported;
 use groundhog_engine::host::{Machine, Unscheduled, Work};
+use groundhog_engine::internal::host::observe::CommitEvent;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::num::NonZeroUsize;
 use std::pin::Pin;
@@ -76,7 +77,7 @@ impl SimMachine {
     fn replaced_claim(&self, request: &DiskRequest) -> Option<Claim> {
         self.if_alive(|world| {
             let is_built_in = || ["streams", "guard", "calls"].contains(&world.plan.protection.id());
-            if world.plan.crash_model().creation_marker || !is_built_in() {
+            if !world.plan.crashes.legacy.recreated_directory || !is_built_in() {
                 return None;
             }
             Claim::follow(&mut world.node(self.node).claim, request)
@@ -86,7 +87,8 @@ impl SimMachine {
     /// Calls `operation` if the plan keeps the notes of stores off the simulated disk.
     fn with_unsimulated_notes<T>(&self, operation: impl FnOnce(&mut UnsimulatedNotes) -> T) -> Option<T> {
         self.if_alive(|world| {
-            let is_simulated = world.plan.crash_model().store_note || world.plan.protection.is_external();
+            let is_simulated =
+                !world.plan.crashes.legacy.unsimulated_note || world.plan.protection.is_external();
             (!is_simulated).then(|| operation(&mut world.node(self.node).unsimulated_notes))
         })?
     }
@@ -140,10 +142,6 @@ impl Machine for SimMachine {
             }
             Ok(answer)
         })
-    }
-
-    fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        self.submit(Request::File(request))
     }
 
     fn concurrent_files(&self) -> Option<NonZeroUsize> {

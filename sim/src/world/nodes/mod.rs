@@ -7,8 +7,10 @@ pub(crate) mod node_copy;
 pub(crate) mod panics;
 pub mod processor;
 pub(super) mod ready_tasks;
+pub(super) mod recreated_directory;
 pub(super) mod tasks;
 pub(super) mod timers;
+pub(super) mod unsimulated_notes;
 
 use self::processor::Processor;
 use self::tasks::IncarnationState;
@@ -17,13 +19,13 @@ use super::clock::Clock;
 use super::disk::EffectOrigin;
 use super::storage::ServiceContext;
 use super::timeline::{QueueEntry, Timeline};
-use crate::compat::recreated_directory::Claim;
-use crate::compat::unsimulated_notes::UnsimulatedNotes;
 use crate::executor;
 use crate::ledger::event::LastStep;
 use crate::metrics::CapacityMeter;
 use crate::plan::{Death, NodePlan};
 use crate::units::{FaultId, Life, SimTime};
+use crate::world::nodes::recreated_directory::Claim;
+use crate::world::nodes::unsimulated_notes::UnsimulatedNotes;
 use std::any::Any;
 use std::sync::Arc;
 

@@ -47,7 +47,6 @@ pub(crate) struct NodeCopier {
 
 impl Node {
     /// Registers how to copy the tables of this boot. It does not keep `state` alive.
-    #[cfg_attr(not(feature = "default"), allow(dead_code, reason = "only the built-in protections use it"))]
     pub(crate) fn on_snapshot<S: Send + Sync + 'static, T: Any + Send + Sync>(
         &self,
         state: &Arc<S>,

@@ -86,6 +86,7 @@ impl Processor {
 
     /// Queues work on the first core to become free, preferring the lowest index, and returns its completion
     /// time.
+    #[cfg(test)]
     pub fn occupy(&mut self, timer: SlotKey, now: SimTime, cost_ns: u64) -> SimTime {
         self.occupy_after(PlacedWork::default(), timer, now, cost_ns).ends_at
     }
@@ -141,18 +142,18 @@ impl Processor {
     }
 
     /// Makes new work take `factor` times as long. Simultaneous slowdowns multiply.
-    pub fn begin_slow(&mut self, id: FaultId, factor: u32) {
+    pub(crate) fn begin_slow(&mut self, id: FaultId, factor: u32) {
         self.slowdowns.push(Slowdown { fault: id, factor: factor.max(1) });
     }
 
     /// Ends a slowdown, if it is active. Work that was already submitted keeps its completion time.
-    pub fn end_slow(&mut self, id: FaultId) {
+    pub(crate) fn end_slow(&mut self, id: FaultId) {
         self.slowdowns.retain(|slowdown| slowdown.fault != id);
     }
 
     /// Ends all slowdowns at quiescence, including for running and queued work. Returns the new completion
     /// time and the timer of all work that now finishes sooner.
-    pub fn heal_all(&mut self, now: SimTime) -> Vec<(SimTime, SlotKey)> {
+    pub(crate) fn heal_all(&mut self, now: SimTime) -> Vec<(SimTime, SlotKey)> {
         self.slowdowns.clear();
         // When each core finishes the work that has been rescheduled so far, if it has any.
         let mut free_at: SmallVec<[Option<SimTime>; 8]> = smallvec::smallvec![None; self.busy_until.len()];

@@ -151,7 +151,7 @@ impl World {
 
     /// Occupies one core for `cost_ns`, and returns the timer to wait for. Work of zero duration completes
     /// immediately.
-    pub fn start_busy(&mut self, node: NodeId, life: Life, cost_ns: u64) -> Option<SlotKey> {
+    pub(crate) fn start_busy(&mut self, node: NodeId, life: Life, cost_ns: u64) -> Option<SlotKey> {
         if !self.is_alive(node, life) {
             return None;
         }
@@ -196,7 +196,7 @@ impl World {
     }
 
     /// Opens a timer that fires when [`World::release`] is called with the same node and `tag`.
-    pub fn wait_for_release(&mut self, node: NodeId, life: Life, tag: u8) -> Option<SlotKey> {
+    pub(crate) fn wait_for_release(&mut self, node: NodeId, life: Life, tag: u8) -> Option<SlotKey> {
         let timer = Timer { node, life, kind: TimerKind::Release(tag) };
         self.is_alive(node, life).then(|| self.timers.slots.open(timer))
     }

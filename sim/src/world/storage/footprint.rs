@@ -8,7 +8,7 @@ use crate::metrics::slices::Slices;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use crate::world::disk::Disk;
-use groundhog_engine::store::name::JOURNAL;
+use groundhog_engine::internal::store::name::JOURNAL;
 
 const BLOCK_BYTES: u64 = 4_096;
 const COLUMNS: &[&str] = &["records", "bytes", "blocks", "inodes", "memory"];

@@ -31,8 +31,8 @@ use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
-use groundhog_engine::store::frame;
-use groundhog_engine::store::name::{FileName, JOURNAL_TEMPORARY};
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::{FileName, JOURNAL_TEMPORARY};
 use std::sync::Arc;
 
 pub(super) struct Storage {
@@ -112,7 +112,7 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
     if let Some(model) = plan.disk_model() {
         disk.set_model(model, plan.seed);
     }
-    disk.set_crash_model(plan.crash_model());
+    disk.legacy = plan.crashes.legacy;
     if plan.profile.disk_ignores_case {
         disk.ignore_case();
     }

@@ -9,7 +9,7 @@ use super::{DiskCall, Storage};
 use crate::outcome::FaultSpan;
 use crate::plan::{Dice, DiskOperation};
 use crate::units::{FaultId, Life, NodeId, SimTime};
-use groundhog_engine::store::name::is_note;
+use groundhog_engine::internal::store::name::is_note;
 
 const OPERATIONS: [DiskOperation; 6] = {
     use DiskOperation::{Create, Flush, FlushDirectory, Remove, Rename, Write};

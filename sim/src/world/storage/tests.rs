@@ -23,7 +23,7 @@ fn plan() -> Plan {
 
 fn plan_with(fault: DiskFault) -> Plan {
     let kind = FaultKind::Disk { node: NODE, fault, operations: Vec::new(), skip: 0, count: 0 };
-    Plan { faults: vec![Fault { id: FAULT, at: When::Time { us: 0 }, kind, until_us: None }], ..plan() }
+    Plan { faults: vec![Fault::new(FAULT, When::Time { us: 0 }, kind, None)], ..plan() }
 }
 
 fn path(name: &str) -> DiskPath {
@@ -91,9 +91,7 @@ impl Bench {
 #[test]
 fn a_queue_of_depth_one_serves_calls_in_turn() {
     let mut plan = plan();
-    plan.change_extensions(|extensions| {
-        extensions.disk_model = Some(DiskModel { queue_depth: 1, ..DiskModel::default() });
-    });
+    plan.disk_model = Some(DiskModel { queue_depth: 1, ..DiskModel::default() });
     let latency_ns = plan.profile.disk_latency.metadata_ns;
     let mut bench = Bench::new(plan);
     let (first, _) = bench.create("first");

@@ -17,7 +17,7 @@ use crate::world::completions::SlotKey;
 use crate::world::disk::{Disk, Request};
 use crate::world::nodes::processor::Processor;
 use crate::world::timeline::{QueueEntry, Timeline};
-use groundhog_engine::host::disk::{DiskRequest, FileRequest};
+use groundhog_engine::host::disk::DiskRequest;
 use std::collections::VecDeque;
 
 /// The number of bytes whose transfer takes the profile's `transfer_ns`.
@@ -226,7 +226,7 @@ impl DiskCall {
     fn scale_flush_ns(&self, plan: &Plan, ns: u64) -> u64 {
         let per_mille = plan.disk_model().and_then(|model| model.flush_data_per_mille);
         match (&self.request, per_mille) {
-            (Request::File(FileRequest::FlushData { .. }), Some(per_mille)) => {
+            (Request::Basic(DiskRequest::FlushData { .. }), Some(per_mille)) => {
                 ns * u64::from(per_mille.get()) / 1_000
             }
             _ => ns,
@@ -238,7 +238,7 @@ impl DiskCall {
         let file_length = |file| disk.length(file).unwrap_or(0);
         match self.request {
             Request::Basic(DiskRequest::Read { file }) => Some(file_length(file)),
-            Request::File(FileRequest::ReadAt { file, offset, length }) => {
+            Request::Basic(DiskRequest::ReadAt { file, offset, length }) => {
                 Some(file_length(file).saturating_sub(offset).min(length as u64))
             }
             _ => self.request.payload().map(|(_, bytes)| bytes.len() as u64),

@@ -143,7 +143,7 @@ impl CrashPointLister {
         cluster: Cluster<'_>,
     ) {
         if self.lists_points_of(node, life, cluster) {
-            self.record_point(When::after_result(node, life, number), due_faults, cluster);
+            self.record_point(When::Result { node, life, number }, due_faults, cluster);
         }
     }
 

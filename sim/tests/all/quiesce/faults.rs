@@ -3,10 +3,10 @@
 use super::{MAX_CLOCK_ERROR_MS, NODES, QUIESCE_US};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::plan::{
-    self, ClockFault, Death, DiskFault, DiskOperation, FaultKind, LinkFault, Phase, When,
+use groundhog_sim::internal::plan::{
+    ClockFault, Death, DiskFault, DiskOperation, FaultKind, LinkFault, Phase, When,
 };
-use groundhog_sim::protections::streams::{OwnFault, RecordOf, StoreAct};
+use groundhog_sim::internal::protections::streams::{OwnFault, RecordOf, StoreAct};
 use groundhog_sim::units::{Life, NodeId};
 use proptest::prelude::*;
 
@@ -23,6 +23,7 @@ pub(super) fn kind_index(kind: &FaultKind) -> usize {
         FaultKind::Own(own) => match own.read().expect("a fault of streams") {
             OwnFault::StallHandler { .. } => 2,
             OwnFault::Store { .. } => 31,
+            OwnFault::Shutdown { .. } => unreachable!("the generator makes no shutdowns"),
         },
         FaultKind::Disk { fault, .. } => match fault {
             DiskFault::Error => 4,
@@ -213,7 +214,7 @@ fn any_trigger() -> impl Strategy<Value = When> {
     let life = || (0..2u32).prop_map(Life);
     let phases = prop_oneof![Just(Phase::Before), Just(Phase::Partly), Just(Phase::After)];
     let steps = proptest::sample::select(Step::ALL);
-    let tables = prop_oneof![Just(None), Just(Some(plan::Table::Sender)), Just(Some(plan::Table::Receiver))];
+    let tables = prop_oneof![Just(None), Just(Some(Table::Sender)), Just(Some(Table::Receiver))];
     prop_oneof![
         2 => (0..QUIESCE_US).prop_map(|us| When::Time { us }),
         6 => (QUIESCE_US - 60_000..=QUIESCE_US).prop_map(|us| When::Time { us }),

@@ -11,13 +11,14 @@ use crate::support::{burst, idle_plan};
 use faults::{FaultParams, KIND_COUNT, any_fault, damaged_node, fault_kind, kind_index};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::plan::{Fault, When};
+use groundhog_sim::internal::protections::streams::event::{Event, Observed};
+use groundhog_sim::ledger::event::Event as World;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Action, DiskProfile, Fault, Plan, When};
-use groundhog_sim::protections::streams::event::{Event, Observed, World};
+use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::units::{ActionId, FaultId, FrameNumber, MessageId, NodeId, SimTime};
-use groundhog_sim::world::clock::EPOCH_MS;
+use groundhog_sim::units::{ActionId, EPOCH_MS, FaultId, FrameNumber, MessageId, NodeId, SimTime};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,7 +113,7 @@ prop_compose! {
         plan.nodes[1].clock.drift_ppm = 300;
         plan.actions = traffic(during_faults);
         for (id, (at, until_us, kind)) in (0..).zip(faults) {
-            plan.faults.push(Fault { id: FaultId(id), at, until_us, kind });
+            plan.faults.push(Fault::new(FaultId(id), at, kind, until_us));
         }
         plan.quiesce_us = QUIESCE_US;
         plan.end_us = END_US;
@@ -337,7 +338,7 @@ fn all_kinds_of_fault_at_once_end_at_quiescence() {
             small,
             large: 1_000_000,
         };
-        plan.faults.push(Fault { id: FaultId(id), at, until_us: None, kind: fault_kind(index, params) });
+        plan.faults.push(Fault::new(FaultId(id), at, fault_kind(index, params), None));
     }
     let (problems, ended_at_quiescence) = recovery_problems(&plan);
     assert_eq!(problems, Vec::<String>::new());

@@ -7,13 +7,14 @@ pub mod ring;
 
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::latency::Latency;
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{
-    Action, ClockPlan, Costs, Crypto, DiskLatency, DiskProfile, Entry, FORMAT, Fault, FaultKind, LinkPlan,
-    NodePlan, Plan, Profile, When,
+use groundhog_sim::internal::latency::Latency;
+use groundhog_sim::internal::plan::{
+    ClockPlan, Costs, DiskLatency, Fault, FaultKind, LinkPlan, NodePlan, Profile, When,
 };
-use groundhog_sim::protections::streams::{Act, Burst, Config, Route, Streams};
+use groundhog_sim::internal::protections::streams::{Act, Burst, Config, Route};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::{Action, DiskProfile, Entry, Plan};
+use groundhog_sim::protections::streams::Streams;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId, SimTime};
 use std::collections::BTreeMap;
@@ -57,36 +58,28 @@ pub fn idle_plan(nodes: u16) -> Plan {
     if nodes > 2 {
         links.push(link(nodes - 1, 0));
     }
+    let profile = Profile {
+        disk: DiskProfile::Strict,
+        disk_latency: DiskLatency {
+            metadata_ns: 20_000,
+            transfer_ns: 10_000,
+            flush_ns: 500_000,
+            flush_directory_ns: 800_000,
+            jitter_per_mille: 300,
+        },
+        costs: Costs {
+            signature_ns: 25_000,
+            verification_ns: 53_000,
+            hash_kib_ns: 700,
+            code_kib_ns: 300,
+            handler_ns: 10_000,
+        },
+        disk_capacity_bytes: 0,
+        disk_ignores_case: false,
+    };
     Plan {
-        format: FORMAT,
-        groundhog: env!("CARGO_PKG_VERSION").to_owned(),
-        scenario: "test".to_owned(),
         seed: 7,
         schedule_seed: 7,
-        bugs: Vec::new(),
-        crypto: Crypto::KeyedHash,
-        profile: Profile {
-            disk: DiskProfile::Strict,
-            disk_latency: DiskLatency {
-                metadata_ns: 20_000,
-                transfer_ns: 10_000,
-                flush_ns: 500_000,
-                flush_directory_ns: 800_000,
-                jitter_per_mille: 300,
-            },
-            costs: Costs {
-                signature_ns: 25_000,
-                verification_ns: 53_000,
-                hash_kib_ns: 700,
-                code_kib_ns: 300,
-                handler_ns: 10_000,
-            },
-            disk_capacity_bytes: 0,
-            disk_ignores_case: false,
-        },
-        protection: Streams.into(),
-        shows: None,
-        regression: None,
         config: Entry::of(&Config {
             network_id: 1,
             stream_capacity: 16_384,
@@ -98,18 +91,15 @@ pub fn idle_plan(nodes: u16) -> Plan {
             slots: None,
             links: Default::default(),
             mail: None,
+            options: Default::default(),
         }),
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() })
             .collect(),
         links,
-        actions: Vec::new(),
-        faults: Vec::new(),
         quiesce_us: QUIESCE_US,
         end_us: END_US,
-        deviations: Default::default(),
-        swarm: Default::default(),
-        own: Entry::default(),
+        ..Plan::new("test", Streams.into(), profile)
     }
 }
 
@@ -314,7 +304,7 @@ pub fn assert_faults_ended(recorded: &RecordedRun) {
 
 /// A fault that is active during a span of true time.
 pub fn fault_during(id: FaultId, span_us: Range<u64>, kind: FaultKind) -> Fault {
-    Fault { id, at: When::Time { us: span_us.start }, until_us: Some(span_us.end), kind }
+    Fault::new(id, When::Time { us: span_us.start }, kind, Some(span_us.end))
 }
 
 /// A fault that begins and ends at the same time, such as a clock step.
@@ -324,7 +314,7 @@ pub fn instant_fault(id: FaultId, at_us: u64, kind: FaultKind) -> Fault {
 
 /// A fault without an end of its own. If it is still active at quiescence, it ends then.
 pub fn open_ended_fault(id: FaultId, from_us: u64, kind: FaultKind) -> Fault {
-    Fault { id, at: When::Time { us: from_us }, until_us: None, kind }
+    Fault::new(id, When::Time { us: from_us }, kind, None)
 }
 
 /// Runs `plan` with and without `fault`, and returns the runs in that order. Asserts that both pass, that the

@@ -2,8 +2,9 @@
 //! links.
 
 use super::idle_plan;
+use groundhog_sim::internal::protections::streams::{Act, LinkTemplate, RingPlan};
 use groundhog_sim::plan::{Action, Entry, Plan};
-use groundhog_sim::protections::streams::{Act, LinkTemplate, Own, RingPlan};
+use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, NodeId};
 
 /// A second, in microseconds.

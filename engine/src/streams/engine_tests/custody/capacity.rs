@@ -3,14 +3,13 @@
 use super::{DAVE, INBOX, LONG_MS, MEDIUM_MS, SHORT_MS, conflicting_mail, mail, mail_with_lifetime};
 use crate::bugs::Bugs;
 use crate::host::test_machine::RecordedCommitEvent;
-use crate::streams::StreamsConfig;
 use crate::streams::engine::tests::{ALICE, BOB, TestNode, run_until_idle};
 use crate::streams::events::{CustodyStall, EngineEvent};
-use crate::streams::fixtures;
 use crate::streams::key::Table;
 use crate::streams::record::{Introducer, RECEIVER_RECORD_MAX_BYTES};
 use crate::streams::slots::SlotLimits;
 use crate::streams::transaction::spent;
+use crate::streams::{StreamsConfig, fixtures};
 
 #[tokio::test]
 async fn full_custody_refuses_new_mail_but_allows_redelivery() {

@@ -2,11 +2,10 @@
 
 use super::{CONNECTION, INBOX, conflicting_mail, mail};
 use crate::bugs::Bugs;
-use crate::streams::StreamsConfig;
 use crate::streams::engine::tests::{ALICE, TestNode, run_until_idle};
-use crate::streams::fixtures;
 use crate::streams::quota::{LaneQuota, QuotaConfig};
 use crate::streams::record::Introducer;
+use crate::streams::{StreamsConfig, fixtures};
 
 #[tokio::test]
 async fn mail_is_delivered_again_until_it_is_taken_and_never_after() {

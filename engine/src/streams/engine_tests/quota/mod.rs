@@ -7,10 +7,9 @@ mod charges;
 mod rollback;
 
 use crate::bugs::Bugs;
-use crate::streams::StreamsConfig;
 use crate::streams::engine::tests::TestNode;
-use crate::streams::fixtures;
 use crate::streams::quota::{LaneQuota, QuotaConfig};
+use crate::streams::{StreamsConfig, fixtures};
 use crate::units::MonotonicNs;
 
 /// Allows bursts of 2 messages and 100 bytes, refills 1 message and 10 bytes per second, and tracks at most

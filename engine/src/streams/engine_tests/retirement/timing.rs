@@ -4,13 +4,12 @@ use super::{
     BOTH_FILES, DAVE, ERIN, NO_FILES, SHORT_MS, SPENT, after_spent, long_lived, short_lived, with_lifetime,
 };
 use crate::bugs::Bugs;
-use crate::streams::StreamsConfig;
 use crate::streams::engine::tests::{ALICE, TestNode, outcome_id, run_until_idle, slot, stream_of};
 use crate::streams::error::AdmitError;
-use crate::streams::fixtures;
 use crate::streams::key::Table;
 use crate::streams::record::Introducer;
 use crate::streams::slots::SlotLimits;
+use crate::streams::{StreamsConfig, fixtures};
 use crate::units::{Sequence, WallMs};
 
 #[tokio::test]

@@ -4,8 +4,9 @@ use super::{DAVE, NO_FILES, SHORT_MS, after_spent, record_of, short_lived, with_
 use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::identity::delegation::Signer;
+use crate::store::frame;
 use crate::store::name::record_path;
-use crate::store::{WATERMARK_PREFIX, frame};
+use crate::store::watermark::WATERMARK_PREFIX;
 use crate::streams::engine::tests::{
     ALICE, BOB, CONTENT, DEFAULT_INTRODUCER, TestNode, outcome_id, run_until_idle, signer_of, store_root,
 };

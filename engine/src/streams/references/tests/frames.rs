@@ -3,8 +3,9 @@
 use super::at_ms;
 use crate::streams::fixtures::{CRYPTO, NETWORK, hop_signer, origin_signer, transaction};
 use crate::streams::payload::Payload;
+use crate::streams::references::received::ReceiverCounters;
 use crate::streams::references::{
-    Answer, DelegationDigest, FrameError, Miss, ReceivedReferences, ReceiverCounters, SentReferences,
+    Answer, DelegationDigest, FrameError, Miss, ReceivedReferences, SentReferences,
 };
 use crate::streams::transaction::DecodeError;
 use crate::streams::verify::Proof;

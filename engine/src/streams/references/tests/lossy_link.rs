@@ -1,9 +1,8 @@
 //! Checks that no reference misses on a link that delays, reorders and loses frames and answers.
 
 use super::{TWO_DELIVERY_BOUNDS_MS, at_ms, delegation};
-use crate::streams::references::{
-    Answer, RECEIVED_MAX, ReceivedReferences, ReceiverCounters, SENT_MAX, SentReferences, Slot,
-};
+use crate::streams::references::received::ReceiverCounters;
+use crate::streams::references::{Answer, RECEIVED_MAX, ReceivedReferences, SENT_MAX, SentReferences, Slot};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 

@@ -3,9 +3,11 @@
 use super::{TWO_DELIVERY_BOUNDS_MS, at_ms, delegation};
 use crate::bugs::Bugs;
 use crate::identity::delegation::Delegation;
+use crate::streams::references::received::ReceiverCounters;
+use crate::streams::references::sent::SenderCounters;
 use crate::streams::references::{
-    Answer, DelegationDigest, LEASE_NS, Miss, RECEIVED_MAX, RETENTION_NS, ReceivedReferences,
-    ReceiverCounters, SENT_MAX, SenderCounters, SentReferences, Slot,
+    Answer, DelegationDigest, LEASE_NS, Miss, RECEIVED_MAX, RETENTION_NS, ReceivedReferences, SENT_MAX,
+    SentReferences, Slot,
 };
 use crate::units::MonotonicNs;
 

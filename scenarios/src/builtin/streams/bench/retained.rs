@@ -12,11 +12,14 @@ use crate::process::print::text;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
 use clap::Args;
 use groundhog_engine::streams::slots::SlotLimits;
-use groundhog_reports::{Exit, Failure, count, duration, table};
+use groundhog_reports::internal::{duration, table};
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::protections::streams::Config;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::plan::{Action, Crypto, Entry, Plan};
-use groundhog_sim::protections::streams::{Config, benchmark_plans};
+use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, NodeId};
 use serde::Serialize;
@@ -144,10 +147,13 @@ fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failur
 /// A flood opens the retained streams at the receiver, and then the timed messages follow.
 fn plan(retained: u32, admissions: u32) -> Plan {
     let messages_per_stream = admissions / ACTIVE_STREAMS;
-    let mut plan =
-        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(
+        groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
+        messages_per_stream,
+        Crypto::KeyedHash,
+    );
     // Keep the messages to the receiver, and delay them until the flood is over. Id 0 is left for the flood.
-    plan.actions.retain(|action| action.act.number("to") == RECEIVER);
+    plan.actions.retain(|action| action.act.common().to.is_some_and(|to| u64::from(to.0) == RECEIVER));
     for (action, id) in plan.actions.iter_mut().zip(1..) {
         action.id = ActionId(id);
         action.at_us += SETUP_US;

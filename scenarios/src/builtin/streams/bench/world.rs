@@ -7,10 +7,13 @@ use crate::process::invocation::command;
 use crate::process::print::text;
 use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures};
 use clap::Args;
-use groundhog_reports::{Exit, Failure, count, table};
+use groundhog_reports::internal::table;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::internal::protections::streams::run_transport_alone;
+use groundhog_sim::internal::words::count;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Crypto, Plan};
-use groundhog_sim::protections::streams::{benchmark_plans, run_transport_alone};
+use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
@@ -141,7 +144,11 @@ impl Arguments {
 
     /// The number of messages sent and delivered without a protection engine, and the CPU time that took.
     fn time_network(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
-        let plan = benchmark_plans::messages(nodes, self.messages / u32::from(nodes), every_us);
+        let plan = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
+            nodes,
+            self.messages / u32::from(nodes),
+            every_us,
+        );
         let (outcome, time) = self.fastest_run(&plan, run_transport_alone)?;
         Ok((outcome.dispatched, time))
     }
@@ -185,7 +192,11 @@ mod tests {
 
     #[test]
     fn a_run_of_the_network_alone_fails_if_a_message_is_lost() {
-        let mut plan = benchmark_plans::messages(NETWORK_NODES[0], 40, SPARSE_EVERY_US);
+        let mut plan = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
+            NETWORK_NODES[0],
+            40,
+            SPARSE_EVERY_US,
+        );
         assert!(timed_run(&plan, run_transport_alone).is_ok());
         plan.links[0].ordered = false;
         plan.links[0].loss_per_mille = 500;

@@ -14,10 +14,11 @@ use crate::process::print::text::id;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::simulate::{self, Invariants, RunSettings};
 use clap::Args;
-use groundhog_reports::{Exit, hex};
-use groundhog_sim::ledger::compare::RecordedEvent;
+use groundhog_reports::Exit;
+use groundhog_reports::internal::hex;
+use groundhog_sim::internal::ledger::compare::RecordedEvent;
+use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::Nondeterminism;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -68,8 +69,11 @@ pub(super) fn start_child(
     output: ChildOutput,
 ) -> io::Result<(Child, ChildStdin)> {
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
-    let mut process =
-        groundhog_sim::external::spawn_in_own_group(&mut child_command(program, run_settings, output))?;
+    let mut process = groundhog_sim::internal::external::spawn_in_own_group(&mut child_command(
+        program,
+        run_settings,
+        output,
+    ))?;
     let mut input = process.stdin.take().expect("its input is piped");
     // The child reads the whole plan before writing, so this cannot deadlock.
     input.write_all(&plan_line(plan)?)?;
@@ -98,7 +102,7 @@ pub(super) fn plan_line(plan: &Plan) -> io::Result<Vec<u8>> {
     // A plan lists the settings that its generator had to adjust. The list does not affect the run, and
     // the child may be an earlier release that rejects it.
     let mut plan = plan.clone();
-    plan.clear_adjustments();
+    plan.adjusted.clear();
     let mut line = serde_json::to_vec(&plan)?;
     line.push(b'\n');
     Ok(line)
@@ -112,7 +116,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Exit when the parent closes standard input, even if the run hangs.
     let exit_at_end_of_input = || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        groundhog_sim::external::shut_down();
+        groundhog_sim::internal::external::shut_down();
         std::process::exit(Exit::Incomplete.code().into());
     };
     std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(exit_at_end_of_input)?;

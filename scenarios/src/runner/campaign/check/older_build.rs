@@ -4,16 +4,16 @@
 //! may hang, crash or print anything.
 
 use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_records};
-use crate::compat::plan_for_version;
 use crate::process::clock::Instant;
 use crate::process::external;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::campaign::signals;
 use crate::runner::last_good_night::LastGoodNight;
+use crate::runner::older_build::plan_for_version;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::RunSettings;
 use groundhog_reports::Exit;
-use groundhog_sim::external::spawn_in_own_group;
+use groundhog_sim::internal::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::{BTreeMap, BTreeSet};

@@ -14,11 +14,13 @@ use crate::requirements::metrics::Metrics;
 use crate::sizing::levels::{History, Series};
 use crate::sizing::limit::{SizedLimit, find, sender_table};
 use crate::sizing::rise::sender_lifetime_s;
-use groundhog_reports::count;
-use groundhog_sim::plan::cycles::{Load, Reach};
-use groundhog_sim::plan::traffic::log::{Log, Resolution, Row, scaled};
-use groundhog_sim::plan::{Scenario, series};
-use groundhog_sim::protection::{Content, Tokens, Usage};
+use groundhog_sim::internal::plan::cycles::{Load, Reach};
+use groundhog_sim::internal::plan::series;
+use groundhog_sim::internal::plan::traffic::log::{Log, Resolution, Row, scaled};
+use groundhog_sim::internal::protection::{Content, Tokens};
+use groundhog_sim::internal::words::count;
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::protection::Usage;
 use peaks::{Peak, STEPS};
 use selection::{Kept, Period, Selection};
 use serde::Serialize;
@@ -68,10 +70,10 @@ struct Table {
 impl Excerpt {
     /// `None` if the whole log must be played. The refill rates of `limits` must have their recommended values.
     pub fn select(scenario: &Scenario, limits: &[SizedLimit]) -> Option<Self> {
-        let log = Log::of(scenario).filter(|log| is_suitable(log, scenario, limits))?;
+        let log = scenario.log.as_ref().filter(|log| is_suitable(log, scenario, limits))?;
         let load = Load::of(scenario);
-        let windows = |length_s: f64| peaks::windows(&log, (length_s * 1e6) as u64);
-        let mut selection = Selection::new(&log);
+        let windows = |length_s: f64| peaks::windows(log, (length_s * 1e6) as u64);
+        let mut selection = Selection::new(log);
         let mut table = None;
         if let Some((senders, lifetime_s)) = sender_table(limits).zip(sender_lifetime_s(limits)) {
             let peak = windows(lifetime_s).streams;
@@ -103,11 +105,11 @@ impl Excerpt {
             let refill_per_s = limit.recommended? as f64;
             if tokens == Tokens::Introductions {
                 let share = scale as f64 * refill::share_of_introductions(&load);
-                selection.add(peaks::emptiest_bucket(&log, refill_per_s, |_| (0, share)), Kept::All);
+                selection.add(peaks::emptiest_bucket(log, refill_per_s, |_| (0, share)), Kept::All);
             } else {
                 let cost = refill::cost(tokens, &load);
                 let take = |row: &Row| (stream_of(row), cost(row.bytes));
-                selection.add(peaks::emptiest_bucket(&log, refill_per_s, take), Kept::BusiestSender);
+                selection.add(peaks::emptiest_bucket(log, refill_per_s, take), Kept::BusiestSender);
             }
         }
         let (part, periods) = selection.finish();

@@ -1,7 +1,7 @@
 //! Finds the rows of a log in which a table or a rate limit is fullest. Each row must be one message.
 
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::traffic::log::{Log, Row};
+use groundhog_sim::internal::plan::traffic::log::{Log, Row};
 use std::ops::Range;
 
 /// The levels of a table are kept for this many parts of a log.

@@ -3,6 +3,7 @@
 mod acted;
 mod checks;
 mod fields;
+mod first_format;
 pub(in crate::external) mod placeholders;
 mod render;
 mod sections;
@@ -12,10 +13,10 @@ mod tests;
 
 pub(in crate::external) use acted::Acted;
 
-use crate::compat::request_file::is_request_file_of_0_1_4;
 use crate::external::protocol::Header;
 use crate::sorted::SharedSort;
 use fields::{Body, HeaderName, HeaderNames, HeaderValue, Period, Reasons, RequestLine, Statuses};
+use first_format::is_request_file_of_0_1_4;
 use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
 use serde::{Deserialize, Deserializer};
 use signature::Signature;

@@ -42,18 +42,12 @@ impl<'a> CaseBuilder<'a> {
         diagnosis: &'a Diagnosis,
     ) -> Option<Self> {
         let send = plan.actions.iter().find(|action| action.id == incident.message.action)?;
-        let burst = match (send.act.read(), send.act.read()) {
-            (Ok(Act::Send(burst)), _) => burst,
-            (
-                _,
-                Ok(
-                    Attack::Probe { to }
-                    | Attack::Jobs { to, .. }
-                    | Attack::Stall { to, .. }
-                    | Attack::Hold(Hold { to, .. }),
-                ),
-            ) if incident.is_overlap() || !diagnosis.story.is_empty() => {
-                Burst { to, count: 1, every_us: 0, bytes: 0 }
+        let burst = match send.act.read().ok()? {
+            Act::Send(burst) => burst,
+            Act::Probe { to } | Act::Jobs { to, .. } | Act::Stall { to, .. } | Act::Hold(Hold { to, .. })
+                if incident.is_overlap() || !diagnosis.story.is_empty() =>
+            {
+                Burst::new(to, 1, 0, 0)
             }
             _ => return None,
         };
@@ -106,8 +100,8 @@ impl<'a> CaseBuilder<'a> {
         let arrivals = Arrivals { original_us: self.incident.violating.asked_at.as_us(), copy: None };
         let alone = without_faults(self.case(arrivals, Vec::new()));
         let mut cases = vec![alone.clone()];
-        if self.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Attack::Alter { .. }))) {
-            cases.extend(with_attack(&alone, |to| Attack::Alter { to, order: Order::Before }));
+        if self.plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::Alter { .. }))) {
+            cases.extend(with_attack(&alone, |to| Act::Alter { to, order: Order::Before }));
         }
         if self.diagnosis.story.is_empty() {
             return cases;
@@ -138,7 +132,7 @@ impl<'a> CaseBuilder<'a> {
 
     fn late_retry(&self, earlier: Decision) -> Option<Plan> {
         let after_us = self.plan.actions.iter().find_map(|action| match action.act.read() {
-            Ok(Attack::Retry { after_us, .. }) => Some(after_us),
+            Ok(Act::Retry { after_us, .. }) => Some(after_us),
             _ => None,
         })?;
         self.retry(earlier, after_us)
@@ -147,22 +141,22 @@ impl<'a> CaseBuilder<'a> {
     /// The message loses its acknowledgement.
     fn retry(&self, earlier: Decision, after_us: u64) -> Option<Plan> {
         let arrivals = Arrivals { original_us: earlier.asked_at.as_us(), copy: None };
-        with_attack(&without_faults(self.case(arrivals, Vec::new())), |to| Attack::Retry { to, after_us })
+        with_attack(&without_faults(self.case(arrivals, Vec::new())), |to| Act::Retry { to, after_us })
     }
 
     fn altered_replay(&self, earlier: Decision) -> Plan {
         let mut case = self.plain_replay(earlier);
         let selection = ReplaySelection { latest: 1, older: false, altered: true };
         case.actions[1].node = self.burst.to;
-        case.actions[1].act = Entry::of(&Attack::ReplayAccepted(selection));
+        case.actions[1].act = Entry::of(&Act::ReplayAccepted(selection));
         case
     }
 
     /// If the message was held: that hold alone. A new connection makes more calls, so later ones are tried too.
     fn holds(&self) -> Vec<Plan> {
-        let Ok(Attack::Hold(hold)) = self.send.act.read() else { return Vec::new() };
+        let Ok(Act::Hold(hold)) = self.send.act.read() else { return Vec::new() };
         let case = |call| {
-            let act = Entry::of(&Attack::Hold(Hold { first_call: call, last_call: call, ..hold }));
+            let act = Entry::of(&Act::Hold(Hold { first_call: call, last_call: call, ..hold }));
             let actions = vec![Action { at_us: PAUSE_US, act, ..self.send.clone() }];
             ended_at(without_faults(Plan { actions, ..self.plan.clone() }), 2 * PAUSE_US)
         };
@@ -176,7 +170,7 @@ impl<'a> CaseBuilder<'a> {
         let send = &case.actions[0];
         let stages = if target == to { 0..1 } else { 0..3 };
         let race = |after_calls| {
-            let act = Entry::of(&Attack::Race { to, target, after_calls });
+            let act = Entry::of(&Act::Race { to, target, after_calls });
             let actions = vec![Action { act, ..send.clone() }, Action { id: ActionId(1), ..send.clone() }];
             Plan { actions, ..case.clone() }
         };
@@ -300,7 +294,7 @@ impl<'a> CaseBuilder<'a> {
                 (from, Entry::of(&Act::Replay(packet)))
             } else {
                 let attacker = if from == target { to } else { from };
-                (attacker, Entry::of(&Attack::Redirect { from, to, number: 0, target }))
+                (attacker, Entry::of(&Act::Redirect { from, to, number: 0, target }))
             };
             let at_us = departure_us(attacker, target, arrival_us);
             actions.push(Action { id: ActionId(1), at_us, node: attacker, act });
@@ -313,7 +307,7 @@ impl<'a> CaseBuilder<'a> {
         for link in &mut case.links {
             link.jitter_us = 0;
         }
-        case.change_crash_model(|model| model.recent_replays = 0);
+        case.crashes.recent_replays = 0;
         ended_at(case, end_us)
     }
 
@@ -327,7 +321,7 @@ impl<'a> CaseBuilder<'a> {
         let mut case = self.plan.clone();
         case.faults = self.faults_since(SimTime::from_us(sent_us));
         case.actions.retain(|action| {
-            let sends_messages = action.act.number("count") > 0;
+            let sends_messages = action.act.common().count > 0;
             action.id == self.send.id || (!sends_messages && (sent_us..=violated_us).contains(&action.at_us))
         });
         for action in case.actions.iter_mut().filter(|action| action.id == self.send.id) {

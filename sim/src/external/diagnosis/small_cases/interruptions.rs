@@ -46,7 +46,7 @@ impl CaseBuilder<'_> {
         let gate_case = |fault: GateFault| {
             let kind = FaultKind::Own(Entry::of(&fault));
             let at = When::Time { us: original_us.saturating_sub(1) };
-            case(Fault { id: FaultId(0), at, until_us: Some(until_us), kind })
+            case(Fault::new(FaultId(0), at, kind, Some(until_us)))
         };
         let mut cases: Vec<Plan> = self.gate_faults(request).into_iter().map(gate_case).collect();
         if let Some((_, Ending::Crashed(crash))) = end
@@ -57,7 +57,7 @@ impl CaseBuilder<'_> {
                 *node = self.burst.to;
             }
             let at = When::Time { us: crash.at.as_us() };
-            let mut crashes = with_several_seeds(case(Fault { id: planned.id, at, until_us: None, kind }));
+            let mut crashes = with_several_seeds(case(Fault::new(planned.id, at, kind, None)));
             cases.splice(..0, crashes.next());
             cases.extend(crashes);
         }

@@ -16,9 +16,9 @@ use crate::explore::shrink::{Hints, without_unused_nodes};
 use crate::external::command::ExternalProgram;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Entry, FaultKind, Plan};
+use crate::program::attacks::ReplaySelection;
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::attacks::tampering::Order;
-use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::{Act, Authentic, Burst, Judge, drills};
 use crate::units::{ActionId, NodeId};
 use builder::{Arrivals, CaseBuilder};
@@ -89,8 +89,7 @@ impl SmallCases {
 
 /// Adds to `calm` the replays that each crash of `plan` brought with it.
 fn keep_replays_of_crashes(calm: &mut Plan, plan: &Plan, outcome: &Outcome) {
-    let selection =
-        ReplaySelection { latest: plan.crash_model().recent_replays, older: false, altered: false };
+    let selection = ReplaySelection { latest: plan.crashes.recent_replays, older: false, altered: false };
     for fault in &plan.faults {
         if let FaultKind::Crash { node, .. } = fault.kind
             && let Some(span) = outcome.fault_spans.iter().find(|span| span.fault == fault.id)
@@ -99,7 +98,7 @@ fn keep_replays_of_crashes(calm: &mut Plan, plan: &Plan, outcome: &Outcome) {
         {
             let id = ActionId(calm.actions.iter().map(|action| action.id.0 + 1).max().unwrap_or(0));
             let at_us = span.until.as_us().min(plan.end_us);
-            calm.actions.push(Action { id, at_us, node, act: Entry::of(&Attack::ReplayAccepted(selection)) });
+            calm.actions.push(Action { id, at_us, node, act: Entry::of(&Act::ReplayAccepted(selection)) });
         }
     }
 }
@@ -115,7 +114,7 @@ pub(super) fn first_message_alone(plan: &Plan) -> Option<Plan> {
 }
 
 /// Precedes the first message of `case` with an attack on its receiver.
-fn with_attack(case: &Plan, attack: impl FnOnce(NodeId) -> Attack) -> Option<Plan> {
+fn with_attack(case: &Plan, attack: impl FnOnce(NodeId) -> Act) -> Option<Plan> {
     let send = case.actions.first()?;
     let Ok(Act::Send(Burst { to, .. })) = send.act.read() else { return None };
     let attack = Action { id: ActionId(0), act: Entry::of(&attack(to)), ..send.clone() };
@@ -129,7 +128,7 @@ fn with_forgeries(case: &Plan, ahead: u64) -> Vec<Plan> {
     defects
         .iter()
         .filter_map(|&signature| {
-            with_attack(case, |to| Attack::Forge { to, ahead, signature, order: Order::Before })
+            with_attack(case, |to| Act::Forge { to, ahead, signature, order: Order::Before })
         })
         .collect()
 }

@@ -15,7 +15,7 @@ pub(super) const MARGIN_MS: i64 = 5;
 const US_PER_MS_AT_1_PPM: u64 = 1_000_000_000;
 
 /// The configuration field in which a protection declares its tolerance.
-pub(super) const TOLERANCE_FIELD: &str = "clock_tolerance_ms";
+const TOLERANCE_FIELD: &str = "clock_tolerance_ms";
 
 /// The clock error that each node may still be given.
 pub(super) struct Allowance {
@@ -27,7 +27,7 @@ pub(super) struct Allowance {
 
 impl Allowance {
     pub(super) fn new(draft: &Draft) -> Self {
-        let tolerance_ms = draft.config.fields().get(TOLERANCE_FIELD).and_then(serde_json::Value::as_i64);
+        let tolerance_ms = draft.config.common().clock_tolerance_ms.map(u64::cast_signed);
         let per_node_ms = tolerance_ms.map_or(i64::MAX, |tolerance_ms| (tolerance_ms / 2 - MARGIN_MS).max(0));
         // Find the full path of the tolerance's scenario key, to name it in the remedy.
         let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);

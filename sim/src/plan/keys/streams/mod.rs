@@ -6,19 +6,19 @@ mod workload;
 pub use faults::*;
 pub use workload::*;
 
-use super::Properties;
+use crate::plan::Section;
 
-pub(crate) const PROPERTIES: &[&[Properties]] = &[
+pub(crate) const SECTIONS: &[Section] = &[
     #[cfg(feature = "streams")]
-    ConfigKeys::PROPERTIES,
-    LoadKeys::PROPERTIES,
-    RelayKeys::PROPERTIES,
-    LaneKeys::PROPERTIES,
-    PeerKeys::PROPERTIES,
-    RingKeys::PROPERTIES,
-    SceneKeys::PROPERTIES,
-    HandlerKeys::PROPERTIES,
-    AdversaryKeys::PROPERTIES,
-    MailKeys::PROPERTIES,
-    StoreKeys::PROPERTIES,
+    ConfigKeys::SECTION,
+    LoadKeys::SECTION,
+    RelayKeys::SECTION,
+    LaneKeys::SECTION,
+    PeerKeys::SECTION,
+    RingKeys::SECTION,
+    SceneKeys::SECTION,
+    HandlerKeys::SECTION,
+    AdversaryKeys::SECTION,
+    MailKeys::SECTION,
+    StoreKeys::SECTION,
 ];

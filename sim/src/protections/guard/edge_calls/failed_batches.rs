@@ -16,7 +16,7 @@ use groundhog_engine::guard::{Guard, GuardConfig, Message, Refusal, Refused};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::{record_name, record_path};
+use groundhog_engine::internal::store::name::{record_name, record_path};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::sync::Arc;
 use std::time::Duration;

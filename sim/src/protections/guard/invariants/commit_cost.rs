@@ -11,9 +11,9 @@ use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::internal::guard::events::GuardEvent;
+use groundhog_engine::internal::host::observe::CommitEvent;
 
 /// The operations that a node's batches allow and that it has not made yet.
 #[derive(Default)]

@@ -13,8 +13,8 @@ use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
 use crate::sorted::SortedSet;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::WallMs;
 
 #[derive(Clone, Copy, Debug)]

@@ -8,11 +8,12 @@ use crate::protections::guard::format::storage_keys;
 use crate::protections::guard::limits::GuardLimits;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::liveness::space::{Layout, StoreFacts};
-use groundhog_engine::guard::events::{Decision, GuardEvent, Hold};
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::guard::events::{Decision, GuardEvent, Hold};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::name::record_name;
 use std::ops::Range;
 
 /// The least time between two cleanups.

@@ -16,9 +16,10 @@ use crate::protections::guard::opening::{RollbackRefused, RolledBackBesideJourna
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::DATA_DIRECTORY;
 use crate::world::liveness::stored_state_subject;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
-use groundhog_engine::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, record_name};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::name::{JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, record_name};
 use std::any::Any;
 
 const MARKER_KEY: &str = "groundhog:journal";
@@ -274,7 +275,7 @@ impl Judge for Journals {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.has_fence = plan.crash_model().journal_fence;
+        self.has_fence = !plan.crashes.legacy.unfenced_journal;
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

@@ -14,13 +14,14 @@ use crate::program::prelude::*;
 use crate::protections::guard::calls::{Call, Provenance};
 use groundhog_engine::guard::Connection;
 use groundhog_engine::guard::conduct::{self, Standing};
-use groundhog_engine::guard::events::{Decision, GuardEvent};
-use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::window::Place;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, TransitionNumber};
+use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::guard::events::{Decision, GuardEvent};
+use groundhog_engine::internal::guard::record::peer_key;
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::units::{Sequence, WallMs};
 
 const RECEIVER: NodeId = NodeId(1);

@@ -144,3 +144,9 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
         invariants: &["recovery/delivers"],
     },
 ];
+
+#[test]
+fn every_injected_bug_of_the_engine_is_listed() {
+    let listed = Vec::from_iter(BUGS.iter().map(|(bug, _)| bug));
+    assert!(groundhog_engine::internal::guard::bugs::ALL.iter().all(|bug| listed.contains(&bug)));
+}

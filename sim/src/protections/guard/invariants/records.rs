@@ -11,10 +11,10 @@ use crate::protections::guard::format::{
     CURRENT_VERSION, LEASE_KEY, LEGACY_VERSION, canonical_key, decode, regime_tag, split_timestamp,
 };
 use crate::world::DATA_DIRECTORY;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, record_name};
+use groundhog_engine::internal::store::name::{FileName, JOURNAL, record_name};
 use rustc_hash::FxHashMap;
 use std::fmt;
 use std::sync::LazyLock;

@@ -9,8 +9,8 @@ use crate::program::prelude::*;
 use crate::protections::guard::calls::Step;
 use crate::sorted::SortedMap;
 use groundhog_engine::guard::conduct::Standing;
-use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::identity::Did;
+use groundhog_engine::internal::guard::events::GuardEvent;
 use std::any::Any;
 
 /// The time in which a peer regains one point.

@@ -75,10 +75,11 @@ pub(super) async fn check_limit(peer: &Peer) {
     let host = extra_host(peer);
     let device =
         Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });
-    let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, ReceiptsConfig::default());
+    let config = ReceiptsConfig { max_backlog: limit as usize, ..ReceiptsConfig::DEFAULT };
+    let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, config);
     let check_from = |sender, case, frame: Frame, expected| {
         let from = Sender::Bound(Did(numbered_id(sender)));
-        let actual = match receipts.receive_within(limit as usize, from, &wire::encode(&frame)) {
+        let actual = match receipts.receive(from, &wire::encode(&frame)) {
             Ok(Received::Recorded) => "recorded",
             Ok(_) => "taken but not recorded",
             Err(reason) => reason.id(),

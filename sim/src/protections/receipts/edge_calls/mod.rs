@@ -59,13 +59,8 @@ pub(super) struct CheckedCase {
 pub(super) async fn run(peer: Peer, config: Config) {
     let observer = Observer::new(&peer, Instance::Extra);
     let device = ScriptedDevice::new(&peer, observer.clone());
-    let receipts = ObservedReceipts::new(
-        &extra_host(&peer),
-        observer,
-        device.clone(),
-        config.engine_config(&peer),
-        config.timing.attempts,
-    );
+    let receipts =
+        ObservedReceipts::new(&extra_host(&peer), observer, device.clone(), config.engine_config(&peer));
     let mut caller = Caller {
         dice: edge_calls::boot_dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),

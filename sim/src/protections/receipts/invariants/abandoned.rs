@@ -3,9 +3,9 @@
 use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::receipts::calls::FailureCounts;
 use crate::sorted::SortedMap;
-use groundhog_engine::receipts::Counters;
-use groundhog_engine::receipts::events::ReceiptEvent;
+use groundhog_engine::internal::receipts::events::ReceiptEvent;
 use std::any::Any;
 
 /// The coverage point for a deferred message whose handler is called again.
@@ -43,7 +43,8 @@ impl Judge for AbandonedCounted {
         let given_up = self.abandoned.entry(node).or_default();
         *given_up += 1;
         found.checked();
-        let counters = found.view.published_state(node).and_then(|state| state.downcast::<Counters>().ok());
+        let counters =
+            found.view.published_state(node).and_then(|state| state.downcast::<FailureCounts>().ok());
         let reported = counters.map_or(0, |counters| counters.given_up);
         if reported < *given_up {
             let description =

@@ -8,6 +8,7 @@ use super::steps::{ReceiverStep, Step, receiver_step};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
+use crate::protections::receipts::Config;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::words::counted;
 
@@ -104,7 +105,7 @@ impl Judge for EachAttemptOnce {
     const POINTS: &'static [&'static str] = &[COPY_ANSWERED];
 
     fn begin(&mut self, plan: &Plan) {
-        self.capacity = plan.config.number("seen_capacity") as usize;
+        self.capacity = plan.config.read_validated::<Config>().seen_capacity.get();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

@@ -13,6 +13,7 @@ use crate::invariants::ClockSpan;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
+use crate::protections::receipts::Config;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FrameNumber, REPLAYED};
 use rustc_hash::FxHashMap;
@@ -201,9 +202,10 @@ impl Judge for LoadFalls {
         self.shortest_window_ns = u64::MAX;
         // A sender's waiting sends can all arrive at once. The receiver signs a receipt for each, so the last
         // receipt waits for all of those signatures.
-        let max_waiting_sends = plan.config.number("waits");
+        let config: Config = plan.config.read_validated();
+        let max_waiting_sends = config.waits as u64;
         self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(max_waiting_sends);
-        self.seen_capacity = plan.config.number("seen_capacity");
+        self.seen_capacity = config.seen_capacity.get() as u64;
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

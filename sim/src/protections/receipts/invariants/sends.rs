@@ -4,6 +4,7 @@ use super::deadlines::is_overdue;
 use super::{Timing, note};
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::SendBegan;
 use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
@@ -57,7 +58,7 @@ impl Judge for SendsEnd {
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
-        self.max_waits = plan.config.number("waits") as usize;
+        self.max_waits = plan.config.read_validated::<Config>().waits;
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {

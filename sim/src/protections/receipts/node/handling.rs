@@ -10,8 +10,7 @@ use crate::units::MessageId;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
-use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled};
+use groundhog_engine::receipts::{self as engine, Attempt, Cause, GaveUp, Handled};
 use std::time::Duration;
 
 /// A decision that is sampled once per message and node. Its value is the number of bits by which the

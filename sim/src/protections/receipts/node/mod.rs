@@ -15,7 +15,7 @@ mod receiving;
 mod sending;
 mod visit;
 
-use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
+use super::calls::{CopyTag, FailureCounts, Instance, ObservedReceipts, Observer};
 use super::faults::FaultInjector;
 use super::invariants::note;
 use super::{Config, edge_calls};
@@ -28,9 +28,8 @@ use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::{self as engine, Attempt, Cause, Handled};
+use groundhog_engine::receipts::{self as engine, Attempt, Cause, GaveUp, Handled};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,19 +40,14 @@ pub(super) async fn run(peer: Peer) {
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
     let observer = Observer::new(&peer, Instance::Workload);
-    let receipts = Arc::new(ObservedReceipts::new(
-        peer.host(),
-        observer,
-        device.clone(),
-        config.engine_config(&peer),
-        config.timing.attempts,
-    ));
+    let receipts =
+        Arc::new(ObservedReceipts::new(peer.host(), observer, device.clone(), config.engine_config(&peer)));
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
     let visited = Arc::new((device.clone(), receipts.clone()));
     peer.node.on_visit(&visited, visit::run);
     peer.node.on_snapshot(&receipts, |receipts, _| receipts.snapshot());
     let for_invariants = receipts.clone();
-    peer.ready_with_state(move || for_invariants.counters());
+    peer.ready_with_state(move || FailureCounts::from(for_invariants.counters()));
     let floods_enabled = config.faults.probe_floods == 1;
     if peer.id() == EDGE_CALLER && (config.faults.probes > 0 || floods_enabled) {
         peer.start("prober", edge_calls::run(peer.clone(), config));

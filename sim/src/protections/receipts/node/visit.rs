@@ -24,7 +24,7 @@ pub(super) async fn run(visited: Arc<(Device, Arc<ObservedReceipts>)>) -> Visit 
     let frame = CopyTag(0).appended_to(&Frame::Message { message, attempt: 1 }.encode());
     let verdict = receipts.receive(Sender::Claimed(SENDER), &frame);
     device.peer.node.wait_until_idle().await;
-    let traffic = receipts.traffic();
+    let traffic = receipts.counters();
     let tables = receipts.snapshot();
     let state = device.state();
     let answer = match verdict {

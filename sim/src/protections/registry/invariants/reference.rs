@@ -16,8 +16,8 @@ use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Call, RegistryId};
 use crate::sorted::SortedMap;
+use groundhog_engine::internal::registry::events::RegistryEvent;
 use groundhog_engine::registry as engine;
-use groundhog_engine::registry::events::RegistryEvent;
 use model::RegistryModel;
 use std::any::Any;
 

@@ -12,8 +12,8 @@ use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
 use crate::world::disk::Disk;
 use crate::world::view::DiskView;
 use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::internal::registry::bugs;
 use groundhog_engine::registry::WhenRejected::{self, Keep, Release};
-use groundhog_engine::registry::bugs;
 use std::collections::BTreeMap;
 
 /// One step of a history at a server.
@@ -80,6 +80,8 @@ fn plan() -> Plan {
             disk: vec![(DiskProfile::Strict, 1)],
             draws: [("registry.max_entries", Draw::Fixed(2))].into(),
             seeds_per_thousand: 1_000,
+            script: Default::default(),
+            log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),
         },

@@ -2,7 +2,8 @@
 
 use crate::ledger::event::{MessageSuffix, Observation};
 use crate::units::{self, Life, NodeId};
-use groundhog_engine::host::observe::{NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
 use groundhog_engine::registry::MessageId;
 use std::fmt;
 

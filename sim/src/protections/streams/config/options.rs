@@ -1,46 +1,49 @@
-//! The settings of streams that were added after `Config` was released. A plan stores them under
-//! `config.options`.
+//! The settings of streams that a plan stores under `config.options`.
 
 use super::{CONFIG, Config};
 use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::generator::adjust::MORE_NODES;
 use crate::plan::keys::streams::{LANES, MAIL};
-use crate::plan::{Draft, Entry, Key, Plan, PlanError};
+use crate::plan::{Draft, Key, PlanError};
 use crate::protections::streams::model::specified;
 use crate::units::NodeId;
-use groundhog_engine::streams::Tuning;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeSet;
 use std::num::NonZero;
 
 /// The content of `config.options`. An absent field has its production value.
-#[derive(PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Options {
-    lease_length: NonZero<u64>,
-    custody_entries: NonZero<usize>,
+pub struct Options {
+    pub(crate) lease_length: NonZero<u64>,
+    pub(crate) custody_entries: NonZero<usize>,
     #[serde(skip_serializing_if = "is_default_lane_window")]
-    lane_window: NonZero<u64>,
+    pub(crate) lane_window: NonZero<u64>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    nodes_without_store: BTreeSet<NodeId>,
+    pub(crate) nodes_without_store: BTreeSet<NodeId>,
     #[serde(skip_serializing_if = "super::is_default")]
-    cancel_mail_per_mille: u64,
+    pub(crate) cancel_mail_per_mille: u64,
+    /// 0 is unlimited.
     #[serde(skip_serializing_if = "super::is_default")]
-    send_buffer_bytes: u32,
+    pub(crate) send_buffer_bytes: u32,
+}
+
+/// Stored plans may have `null` for the defaults.
+pub(super) fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Options, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
 fn is_default_lane_window(window: &NonZero<u64>) -> bool {
-    *window == specified::tuning().lane_window
+    *window == specified::LANE_WINDOW
 }
 
 impl Default for Options {
     fn default() -> Self {
         // These are the checkers' own copy of the production values, independent of the engine's defaults.
-        let Tuning { lease_length, custody_entries, lane_window, .. } = specified::tuning();
         Self {
-            lease_length,
-            custody_entries,
-            lane_window,
+            lease_length: specified::LEASE_LENGTH,
+            custody_entries: specified::CUSTODY_ENTRIES,
+            lane_window: specified::LANE_WINDOW,
             nodes_without_store: BTreeSet::new(),
             cancel_mail_per_mille: 0,
             send_buffer_bytes: 0,
@@ -48,31 +51,22 @@ impl Default for Options {
     }
 }
 
-impl Options {
-    fn read(plan: &Plan) -> Result<Self, PlanError> {
-        let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
-        Ok(options.unwrap_or_default())
-    }
-}
-
-/// Samples the options, and serializes them with `config` as the plan's `config` field. The options are
-/// omitted if they all have their defaults.
-pub fn to_plan_entry(draft: &Draft, config: &Config) -> Entry {
+pub(super) fn sample(draft: &Draft, has_mail: bool) -> Options {
     let mut dice = draft.dice("tuning", 0);
-    let options = Options {
+    Options {
         lease_length: NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice))
             .expect("its range excludes 0"),
         custody_entries: NonZero::new(draft.roll(&CONFIG.custody_entries, &mut dice))
             .expect("its range excludes 0"),
         lane_window: NonZero::new(draft.roll(&CONFIG.lane_window, &mut dice)).expect("its range excludes 0"),
         nodes_without_store: pick_nodes_without_store(draft),
-        cancel_mail_per_mille: config
-            .mail
-            .map_or(0, |_| draft.roll(&MAIL.cancel_per_mille, &mut draft.dice("cancelled mail", 0))),
+        cancel_mail_per_mille: if has_mail {
+            draft.roll(&MAIL.cancel_per_mille, &mut draft.dice("cancelled mail", 0))
+        } else {
+            0
+        },
         send_buffer_bytes: sample_send_buffer_bytes(draft),
-    };
-    let entry = Entry::of(config);
-    if options == Options::default() { entry } else { entry.with_options(&options) }
+    }
 }
 
 fn sample_send_buffer_bytes(draft: &Draft) -> u32 {
@@ -98,42 +92,22 @@ fn pick_nodes_without_store(draft: &Draft) -> BTreeSet<NodeId> {
     nodes.into_iter().take(count as usize).collect()
 }
 
-/// Reads and validates a plan's lease length, custody size and lane window.
-pub fn read_tuning(plan: &Plan) -> Result<Tuning, PlanError> {
-    let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
-    // Each value must be from 1 to the maximum of its scenario key.
-    let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
-    check_range(&CONFIG.lease_length, lease_length.get())?;
-    check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
-    check_range(&CONFIG.lane_window, lane_window.get())?;
-    let mut tuning = Tuning::default();
-    tuning.lane_window = lane_window;
-    tuning.lease_length = lease_length;
-    tuning.custody_entries = custody_entries;
-    Ok(tuning)
-}
+impl Config {
+    pub(in crate::protections::streams) fn check_options(&self) -> Result<(), PlanError> {
+        let options = &self.options;
+        let check_range =
+            |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
+        check_range(&CONFIG.lease_length, options.lease_length.get())?;
+        check_range(&CONFIG.custody_entries, options.custody_entries.get() as u64)?;
+        check_range(&CONFIG.lane_window, options.lane_window.get())?;
+        let location = "config.options.cancel_mail_per_mille";
+        ensure_in_range(location, options.cancel_mail_per_mille, 0, 1_000)?;
+        ensure(options.cancel_mail_per_mille == 0 || self.mail.is_some(), location, "it requires config.mail")
+    }
 
-/// Stops at the maximum of its key.
-pub fn double_lane_window(plan: &mut Plan) {
-    let mut options = Options::read(plan).expect("the plan was checked");
-    let doubled = (2 * options.lane_window.get()).min(CONFIG.lane_window.range.end().unsigned_abs());
-    options.lane_window = NonZero::new(doubled).expect("its range excludes 0");
-    *plan = plan.with_config(plan.config.with_options(&options));
-}
-
-pub fn nodes_without_store(plan: &Plan) -> Result<BTreeSet<NodeId>, PlanError> {
-    Ok(Options::read(plan)?.nodes_without_store)
-}
-
-/// `None` is unlimited.
-pub fn send_buffer_bytes(plan: &Plan) -> Result<Option<NonZero<u32>>, PlanError> {
-    Ok(NonZero::new(Options::read(plan)?.send_buffer_bytes))
-}
-
-pub fn cancel_mail_per_mille(plan: &Plan, config: &Config) -> Result<u64, PlanError> {
-    let place = "config.options.cancel_mail_per_mille";
-    let per_mille = Options::read(plan)?.cancel_mail_per_mille;
-    ensure_in_range(place, per_mille, 0, 1_000)?;
-    ensure(per_mille == 0 || config.mail.is_some(), place, "it requires config.mail")?;
-    Ok(per_mille)
+    /// Stops at the maximum of its key.
+    pub(in crate::protections::streams) fn double_lane_window(&mut self) {
+        let doubled = (2 * self.options.lane_window.get()).min(CONFIG.lane_window.range.end().unsigned_abs());
+        self.options.lane_window = NonZero::new(doubled).expect("its range excludes 0");
+    }
 }

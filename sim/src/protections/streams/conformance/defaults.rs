@@ -9,16 +9,15 @@ use crate::protections::streams::model::specified;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::signing::Crypto;
 use groundhog_engine::identity::{Did, NetworkId, delegation};
+use groundhog_engine::internal::streams::references;
 use groundhog_engine::store::{self, StoreConfig};
 use groundhog_engine::streams::chunks::{self, ReassemblyLimits};
 use groundhog_engine::streams::slots::SlotLimits;
-use groundhog_engine::streams::{
-    self, Storage, StreamsConfig, Tuning, inbox, lanes, references, transaction,
-};
+use groundhog_engine::streams::{Storage, StreamsConfig, inbox, lanes, transaction};
 
 /// Compares every default and fixed limit of the engine with its documented value.
 pub fn check(auditor: &Auditor) {
-    check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
+    check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), auditor);
     auditor.compare(
         "the default reassembly limit (DEFAULT)",
         ReassemblyLimits::DEFAULT,
@@ -40,7 +39,7 @@ pub fn check(auditor: &Auditor) {
         ("the clock tolerance (CLOCK_TOLERANCE_MS)", delegation::CLOCK_TOLERANCE_MS, CLOCK_TOLERANCE_MS),
         (
             "the longest stay in a relay inbox (RELAY_INBOX_MAX_MS)",
-            streams::RELAY_INBOX_MAX_MS,
+            groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS,
             RELAY_INBOX_MAX_MS,
         ),
         ("the delivery timeout (DELIVERY_BOUND_MS)", references::DELIVERY_BOUND_MS, 25_000),
@@ -66,7 +65,7 @@ pub fn check(auditor: &Auditor) {
         ("the number of carriers per mail", inbox::copies(Bugs::NONE), 3),
         (
             "the batch limit (BATCH_LIMIT)",
-            groundhog_engine::commit::BATCH_LIMIT,
+            groundhog_engine::internal::commit::BATCH_LIMIT,
             specified::BATCH_LIMIT as usize,
         ),
         (
@@ -79,14 +78,16 @@ pub fn check(auditor: &Auditor) {
     }
 }
 
-fn check_configuration(config: &StreamsConfig, tuning: Tuning, auditor: &Auditor) {
+fn check_configuration(config: &StreamsConfig, auditor: &Auditor) {
     let storage = Storage::Authoritative { capacity_bytes: specified::STORE_BUDGET_BYTES };
     auditor.compare("the default storage", config.storage, storage);
     auditor.compare("the default signature scheme", [config.crypto, Crypto::default()], [Crypto::Ed25519; 2]);
     auditor.compare("the default table capacity", config.capacity, specified::STREAM_CAPACITY as usize);
     auditor.compare("the default quota", config.quota, specified::QUOTA.config().ok());
     auditor.compare("the default slot limit", config.slots, specified::SLOTS);
-    auditor.compare("the default tuning", tuning, specified::tuning());
+    auditor.compare("the default lease length", config.lease_length, specified::LEASE_LENGTH);
+    auditor.compare("the default custody", config.custody_entries, specified::CUSTODY_ENTRIES);
+    auditor.compare("the default lane window", config.lane_window, specified::LANE_WINDOW);
 }
 
 #[cfg(test)]
@@ -99,12 +100,10 @@ mod tests {
     #[test]
     fn a_changed_default_is_a_violation() {
         assert_eq!(violated_by(Component::Defaults, |auditor| check(&auditor)), Vec::<&str>::new());
-        let config = StreamsConfig::new(NetworkId(1), Did([0; 20]));
-        let mut tuning = Tuning::default();
+        let mut config = StreamsConfig::new(NetworkId(1), Did([0; 20]));
         // The documented default is 64.
-        tuning.custody_entries = NonZero::new(32).unwrap();
-        let violated =
-            violated_by(Component::Defaults, |auditor| check_configuration(&config, tuning, &auditor));
+        config.custody_entries = NonZero::new(32).unwrap();
+        let violated = violated_by(Component::Defaults, |auditor| check_configuration(&config, &auditor));
         assert_eq!(violated, ["streams/defaults"]);
     }
 }

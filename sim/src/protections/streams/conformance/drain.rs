@@ -10,7 +10,7 @@ use super::verification::mail::is_held_ahead;
 use super::verification::wire::{WireMail, WirePayload};
 use crate::protections::streams::model::Wait;
 use bytes::Bytes;
-use groundhog_engine::commit::CommitError;
+use groundhog_engine::CommitError;
 use groundhog_engine::identity::signing::PublicKey;
 use groundhog_engine::streams::node::Step;
 use groundhog_engine::streams::quota::QuotaError;

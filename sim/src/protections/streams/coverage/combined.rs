@@ -157,8 +157,8 @@ impl Monitor for Combined {
 
     fn begin(&mut self, plan: &Plan) -> bool {
         // This monitor reads every frame, which is slow. Run it only if the plan has an attack and a crash.
-        let mut acts = plan.actions.iter().map(|action| plan.parsed_act(action));
-        acts.any(|act| matches!(act, ParsedAct::Plain(Act::Flood(_)) | ParsedAct::Hostile(_)))
+        let mut acts = plan.actions.iter().map(|action| &action.act);
+        acts.any(|act| matches!(act, Act::Flood(_) | Act::Hostile(_)))
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
     }
 

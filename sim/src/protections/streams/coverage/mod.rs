@@ -20,6 +20,7 @@ use super::invariants::prelude::*;
 use super::model::batches::BatchPhase;
 use crate::invariants::Point;
 use crate::plan::Death;
+#[cfg(test)]
 pub use single_events::DELEGATION_EXPIRED;
 
 /// Declares the points. Each entry is `Variant = id, [scenarios], target, description;`. The target is how
@@ -29,7 +30,6 @@ macro_rules! coverage {
     ($($name:ident = $id:literal, $scenarios:expr, $per_thousand_seeds:literal $((swarm $swarm:literal))?, $says:literal;)*) => {
         /// A coverage point.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[expect(missing_docs, reason = "each coverage point's sentence is in its text")]
         #[repr(u8)]
         pub enum CoveragePoint {
             $($name,)*

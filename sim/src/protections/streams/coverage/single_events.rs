@@ -4,7 +4,7 @@ use crate::protections::streams::event::Freed;
 use crate::protections::streams::event::link::CHUNK_COMPLETES;
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::streams::events::{CustodyChange, CustodyStall};
+use groundhog_engine::internal::streams::events::{CustodyChange, CustodyStall};
 use groundhog_engine::streams::slots::CapacityLimit;
 
 /// The `reason` in `Observed::Unverified` if a delegation has expired by the verifier's clock.

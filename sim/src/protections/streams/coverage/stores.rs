@@ -5,7 +5,7 @@
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::SortedSet;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::streams::events::CustodyStall;
+use groundhog_engine::internal::streams::events::CustodyStall;
 
 #[derive(Default)]
 struct NodeStore {

@@ -27,7 +27,7 @@ const RECORD: RecordOf = RecordOf {
 fn ledger(node: u16, act: StoreAct) -> Ledger {
     let mut plan = Ledger::plan();
     let kind = OwnFault::Store { node: NodeId(node), act, stopped_us: 1 }.into();
-    plan.faults.push(Fault { id: ACT_FAULT, at: When::Time { us: 0 }, until_us: None, kind });
+    plan.faults.push(Fault::new(ACT_FAULT, When::Time { us: 0 }, kind, None));
     // No invariant has this id, so none runs.
     Ledger::checking("none", plan)
 }

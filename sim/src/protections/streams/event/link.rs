@@ -2,7 +2,7 @@
 //! delegation references, chunks and the mailbox.
 
 use crate::units::{FrameNumber, MessageId, NodeId};
-use groundhog_engine::host::observe::Encode;
+use groundhog_engine::internal::host::observe::Encode;
 use std::fmt;
 
 /// The `outcome` of a chunk that completes its message.

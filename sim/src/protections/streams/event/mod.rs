@@ -20,10 +20,11 @@ pub mod transaction;
 pub use crate::ledger::event::Event as World;
 use crate::ledger::event::Observation;
 use crate::units::{Lane, Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
-use groundhog_engine::streams::events::EngineEvent;
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::streams::events::EngineEvent;
+use groundhog_engine::streams::Introducer;
 use groundhog_engine::streams::key::Class;
-use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::slots::SlotIndex;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
@@ -219,8 +220,8 @@ pub const LANES: &[&str] =
 macro_rules! kinds {
     (@ World $event:ident) => { $crate::ledger::event::EventKind::$event as u8 };
     (@ Seen $event:ident) => { $crate::protections::streams::event::ObservedKind::$event as u8 };
-    (@ Commit $event:ident) => { groundhog_engine::host::observe::CommitKind::$event as u8 };
-    (@ Engine $event:ident) => { groundhog_engine::streams::events::EngineKind::$event as u8 };
+    (@ Commit $event:ident) => { groundhog_engine::internal::host::observe::CommitKind::$event as u8 };
+    (@ Engine $event:ident) => { groundhog_engine::internal::streams::events::EngineKind::$event as u8 };
     ($($set:ident :: $event:ident),* $(,)?) => {
         $crate::ledger::mask::EventMask::of(&[$($crate::protections::streams::event::kinds!(@ $set $event)),*])
     };

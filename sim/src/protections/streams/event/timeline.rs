@@ -2,7 +2,8 @@
 
 use super::{Freed, Observed};
 use crate::ledger::event::MessageSuffix;
-use groundhog_engine::host::observe::{NodeLookup, Reported};
+use groundhog_engine::host::observe::Reported;
+use groundhog_engine::identity::NodeLookup;
 use std::fmt;
 
 impl Reported for Observed {

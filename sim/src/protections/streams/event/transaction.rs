@@ -4,9 +4,9 @@
 //! fingerprint; for an enum, the first byte is an arbitrary tag that distinguishes the variants.
 
 use crate::ledger::event::Copy as CopySuffix;
-use crate::units::FETCHED;
-use crate::units::NodeId;
-use groundhog_engine::host::observe::{Encode, NodeLookup, number};
+use crate::units::{FETCHED, NodeId};
+use groundhog_engine::identity::NodeLookup;
+use groundhog_engine::internal::host::observe::{Encode, number};
 use groundhog_engine::streams::key::StreamKey;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
@@ -55,10 +55,10 @@ pub struct Passage {
 
 impl Passage {
     /// The passage of mail from the destination's own relay inbox.
-    pub const FROM_INBOX: Self = Self { honest: false, copy: FETCHED, link: None };
+    pub(crate) const FROM_INBOX: Self = Self { honest: false, copy: FETCHED, link: None };
 
     /// Whether it came out of the destination's own relay inbox.
-    pub const fn is_from_inbox(self) -> bool {
+    pub(crate) const fn is_from_inbox(self) -> bool {
         self.copy == Self::FROM_INBOX.copy
     }
 

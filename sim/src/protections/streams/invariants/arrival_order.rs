@@ -118,7 +118,7 @@ mod tests {
     };
     use crate::protections::streams::{Config, ReferencesPlan};
     use crate::units::Life;
-    use groundhog_engine::streams::record::Introducer;
+    use groundhog_engine::streams::Introducer;
     use groundhog_engine::units::WallMs;
 
     /// Delivers three frames of a lane in order, drops those in `lost`, and admits the messages in `order`.

@@ -27,7 +27,7 @@ impl Monitor for Authentic {
         // Collect the accounts that send forgeries.
         let mut forged = SortedMap::new();
         for action in &plan.actions {
-            if let ParsedAct::Plain(Act::Flood(flood)) = plan.parsed_act(action)
+            if let Act::Flood(flood) = &action.act
                 && let Some(forgery) = flood.forgery
             {
                 forged.extend(accounts(flood).map(|account| (account, (flood, forgery))));
@@ -35,8 +35,7 @@ impl Monitor for Authentic {
         }
         // Remove those that also send valid transactions.
         for action in &plan.actions {
-            let ParsedAct::Plain(act) = plan.parsed_act(action) else { continue };
-            match act {
+            match &action.act {
                 Act::Flood(flood @ Flood { forgery: None, .. }) => {
                     for account in accounts(flood) {
                         forged.remove(&account);
@@ -111,7 +110,7 @@ mod tests {
         let burst = HostileBurst { hostility, to, party: 0, count: 1, every_us: 0, bytes: 1 };
         let mut plan = Ledger::plan();
         let action = |id, act| Action { id: ActionId(id), at_us: 0, node: NodeId(SENDER), act };
-        plan.actions = vec![action(0, Act::Flood(flood).into()), action(1, burst.into())];
+        plan.actions = vec![action(0, Act::Flood(flood).into()), action(1, Act::Hostile(burst).into())];
         assert!(Authentic::default().begin(&Plan::of(&plan.into()).unwrap()));
     }
 

@@ -278,8 +278,8 @@ pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_engine::host::observe::CommitKind;
-    use groundhog_engine::streams::events::EngineKind;
+    use groundhog_engine::internal::host::observe::CommitKind;
+    use groundhog_engine::internal::streams::events::EngineKind;
 
     #[test]
     fn every_invariant_has_a_unique_id_and_a_statement() {
@@ -313,7 +313,10 @@ mod tests {
 
     #[test]
     fn every_bug_is_detected_by_one_outcome_invariant_and_at_most_one_mechanism_invariant() {
-        for bug in [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat() {
+        for bug in
+            [groundhog_engine::internal::store::bugs::ALL, groundhog_engine::internal::streams::bugs::ALL]
+                .concat()
+        {
             let count_detectors = |kind: InvariantKind| {
                 let of_kind = INVARIANTS.iter().filter(|entry| entry.about.kind == kind);
                 of_kind.filter(|entry| entry.detects.contains(&bug)).count()

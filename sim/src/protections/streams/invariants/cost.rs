@@ -15,7 +15,7 @@ use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::streams::events::{CustodyChange, Decision};
+use groundhog_engine::internal::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::window::Digest;
 use std::ops::Range;
 

@@ -12,7 +12,7 @@ use super::note::NoteCheck;
 use super::prelude::*;
 use crate::invariants::{FileId, FileVersion};
 use crate::plan::DiskOperation;
-use crate::protections::streams::workload::fault::ParsedFault;
+use crate::protections::streams::OwnFault;
 use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
@@ -234,7 +234,7 @@ impl Monitor for Directory {
             }
             // A shutdown is named as the fault only if the engine has had time to close.
             Event::World(World::Died { node, fault: Some(fault), .. })
-                if matches!(now.plan.parsed_faults.get(&fault), Some(ParsedFault::Shutdown(_))) =>
+                if matches!(now.plan.own_faults.get(&fault), Some(OwnFault::Shutdown { .. })) =>
             {
                 if now.batches.unfinished_count(node) > 0 {
                     findings.violation(node, format!("{node} shut down without writing its pending changes"));

@@ -8,10 +8,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use groundhog_engine::streams::events::Decision;
-
-/// The default of `config.lease_length`.
-pub const LEASE: u64 = 64;
+use groundhog_engine::internal::streams::events::Decision;
 
 /// A stretch of a node's run without a restart or a failed batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -122,7 +119,7 @@ impl Lease {
         let reserved = self.reservations.get(&key).map_or(0, |reservations| reservations.sequences);
         let skipped = sequence.saturating_add(1).saturating_sub(reserved);
         let restarts = self.nodes.at(node).restarts;
-        let lease_length = now.plan.tuning.lease_length.get();
+        let lease_length = now.plan.config.options.lease_length.get();
         if skipped <= lease_length * restarts {
             return None;
         }
@@ -157,7 +154,7 @@ impl Lease {
         let period = Period { life, failed_batches: self.nodes.at(node).failed_batches };
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
         state.note_reservation(period, last - first + 1, wrote_lease);
-        let lease_length = now.plan.tuning.lease_length.get();
+        let lease_length = now.plan.config.options.lease_length.get();
         // A new lease has the full length, or is longer if this one reservation needs more.
         let full_lease_end = last.max(first.saturating_add(lease_length - 1));
         let allowed_writes = state.allowed_writes(lease_length);

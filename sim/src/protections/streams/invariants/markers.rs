@@ -211,7 +211,9 @@ impl Monitor for Markers {
             }
             Event::World(World::Booted { node, .. }) => self.at(*node).had_error_since_boot = false,
             // A node without a store opens nothing, although a copied disk gives it files.
-            Event::World(World::Ready { node, .. }) if !now.plan.nodes_without_store.contains(node) => {
+            Event::World(World::Ready { node, .. })
+                if !now.plan.config.options.nodes_without_store.contains(node) =>
+            {
                 self.at(*node).check_after_open(*node, now, findings);
                 check_durable_after_open(*node, now, findings);
             }

@@ -185,12 +185,12 @@ fn largest_charge_bytes(plan: &Plan) -> Option<u64> {
     }
     let mut largest = None;
     for action in &plan.actions {
-        let bytes = match plan.parsed_act(action) {
-            ParsedAct::Plain(Act::Send(burst)) => burst.bytes,
-            ParsedAct::Plain(Act::Flood(flood)) => flood.bytes,
-            ParsedAct::Hostile(burst) => burst.bytes,
-            ParsedAct::Plain(Act::Signalling { .. }) => return None,
-            ParsedAct::Plain(_) => continue,
+        let bytes = match &action.act {
+            Act::Send(burst) => burst.bytes,
+            Act::Flood(flood) => flood.bytes,
+            Act::Hostile(burst) => burst.bytes,
+            Act::Signalling { .. } => return None,
+            _ => continue,
         };
         // Every message has at least the byte that holds its kind.
         largest = largest.max(Some(u64::from(bytes.max(1))));

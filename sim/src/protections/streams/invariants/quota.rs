@@ -51,8 +51,9 @@ mod tests {
         Admission, Ledger, OTHER_SENDER, RECEIVER, SENDER, stream,
     };
     use crate::protections::streams::{self, Config};
-    use groundhog_engine::host::observe::{BatchNumber, CommitEvent, TransitionNumber};
-    use groundhog_engine::streams::events::Decision;
+    use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
+    use groundhog_engine::internal::host::observe::CommitEvent;
+    use groundhog_engine::internal::streams::events::Decision;
     use groundhog_engine::streams::key::StreamKey;
     use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
     use groundhog_engine::units::MonotonicNs;

@@ -7,7 +7,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
 /// The monitor. Its state is one flag per node: whether the current admission has been charged.

@@ -61,9 +61,9 @@ impl Monitor for RelayUnchanged {
     reads!(World { Booted } Seen { Exposed Dispatched });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        let relays = plan.actions.iter().filter_map(|action| match plan.parsed_act(action) {
-            ParsedAct::Plain(Act::Send(burst)) => burst.via,
-            ParsedAct::Plain(Act::Flood(flood)) => flood.via,
+        let relays = plan.actions.iter().filter_map(|action| match &action.act {
+            Act::Send(burst) => burst.via,
+            Act::Flood(flood) => flood.via,
             _ => None,
         });
         self.relays = relays.collect();

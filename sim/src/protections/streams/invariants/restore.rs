@@ -5,7 +5,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::model::record_format::{Defect, SNAPSHOT_KEY, parse};
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::store::name::record_name;
 
 /// Reasons that concern the file, whatever its value is.
 const FILE_REASONS: [&str; 3] = ["unreadable", "misfiled", "missing"];

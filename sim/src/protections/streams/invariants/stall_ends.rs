@@ -43,7 +43,8 @@ fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
         possibly_held_in_stream -= 1;
     }
     // Custody has the limit `custody_entries` for the node, and `CUSTODY_MAX` for each stream's record.
-    if possibly_held < now.plan.tuning.custody_entries.get() && possibly_held_in_stream < CUSTODY_MAX {
+    if possibly_held < now.plan.config.options.custody_entries.get() && possibly_held_in_stream < CUSTODY_MAX
+    {
         return Some(format!("it held at most {possibly_held} mails"));
     }
     has_overstayed.then(|| "some mail in it had stayed longer than allowed".to_owned())
@@ -73,7 +74,9 @@ impl Monitor for StallEnds {
             let certainly_held =
                 now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
             // Mail that is in custody already needs no further room.
-            if !current.is_held(current.wall) && certainly_held >= now.plan.tuning.custody_entries.get() {
+            if !current.is_held(current.wall)
+                && certainly_held >= now.plan.config.options.custody_entries.get()
+            {
                 let detail =
                     format!("from its relay inbox, but custody was full with {certainly_held} mails");
                 findings.violation(*node, format!("{node} admitted {} {detail}", name()));

@@ -23,7 +23,7 @@ impl Monitor for StoreRequired {
             }
             _ => return,
         };
-        let has_store = !now.plan.nodes_without_store.contains(&node);
+        let has_store = !now.plan.config.options.nodes_without_store.contains(&node);
         // An ordinary call to a node with a store tests nothing, so it does not count as a case.
         if is_refused || !has_store {
             findings.checked();
@@ -40,6 +40,7 @@ impl Monitor for StoreRequired {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protections::streams::Config;
     use crate::protections::streams::invariants::fake::{DIGEST_TAG, HONEST, Ledger, SENDER, transaction};
 
     #[test]
@@ -49,8 +50,9 @@ mod tests {
         let violations = |node, answer| {
             // Returns the number of violations if `node` gives `answer` to one ordinary transaction.
             let mut plan = Ledger::plan();
-            plan.config =
-                plan.config.with_options(&serde_json::json!({ "nodes_without_store": [without_store] }));
+            plan.config.change(|config: &mut Config| {
+                config.options.nodes_without_store = [NodeId(without_store)].into()
+            });
             let mut ledger = Ledger::checking(StoreRequired::ID, plan);
             ledger.answered(node, &transaction(SENDER, node, 0, DIGEST_TAG), HONEST, answer);
             ledger.finish().len()

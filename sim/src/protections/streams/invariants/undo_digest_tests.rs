@@ -6,7 +6,7 @@ use crate::protections::streams::invariants::fake::{
 };
 use crate::protections::streams::{Config, Quota};
 use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 use groundhog_engine::units::MonotonicNs;
 

@@ -71,7 +71,7 @@ impl CustodyCauses {
                 ..
             } => {
                 if let Some(mail) = self.0.entry(node).or_default().entries.get_mut(&transaction.digest)
-                    && causes.plan.extensions().script.iter().any(|entry| entry.kind == LOST_MAIL.kind)
+                    && causes.plan.script.iter().any(|entry| entry.kind == LOST_MAIL.kind)
                 {
                     mail.lost_by = Some(loss_of_mail(node, causes));
                 }

@@ -7,9 +7,9 @@
 //! introducer.
 
 use super::Figures;
-use crate::compat::metrics::LARGEST_FLOOD;
 use crate::figures::{Cell, Figure, LimitUse, Shape, add_row};
 use crate::metrics::row_of_maxima;
+use crate::metrics::stored::LARGEST_FLOOD;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::reference_slots::RefusedNew;
 use crate::sorted::{SortedMap, SortedSet};
@@ -60,13 +60,13 @@ impl Monitor for Floods {
     fn begin(&mut self, plan: &Plan) -> bool {
         // An attacker's size is the number of its own nodes, even if they send through relays.
         for action in &plan.actions {
-            let victim = match plan.parsed_act(action) {
-                ParsedAct::Plain(Act::Flood(flood)) => {
+            let victim = match &action.act {
+                Act::Flood(flood) => {
                     self.largest_flood = self.largest_flood.max(Some(flood.count));
                     flood.to
                 }
-                ParsedAct::Hostile(burst) => burst.to,
-                ParsedAct::Plain(_) => continue,
+                Act::Hostile(burst) => burst.to,
+                _ => continue,
             };
             self.victims.entry(victim).or_default().attackers.insert(action.node);
         }

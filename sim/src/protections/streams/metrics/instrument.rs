@@ -19,9 +19,8 @@ use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, LinkEvent
 use crate::protections::streams::event::transaction::{MailGone, MailStep};
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
-use groundhog_engine::host::observe::CommitEvent;
-use groundhog_engine::streams::Tuning;
-use groundhog_engine::streams::events::{Decision, EngineEvent};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 use groundhog_engine::streams::window::VerdictKind;
@@ -44,7 +43,6 @@ struct QuotaBuckets {
 
 pub(crate) struct StreamsInstrument {
     config: Config,
-    tuning: Tuning,
     leases: Leases<StreamKey>,
     /// The number of streams in each node's sender table. It is kept here because the table survives a crash,
     /// and a gauge's reading does not.
@@ -56,11 +54,10 @@ pub(crate) struct StreamsInstrument {
 }
 
 impl StreamsInstrument {
-    pub fn new(config: Config, tuning: Tuning) -> Self {
+    pub fn new(config: Config) -> Self {
         Self {
             tracer: Tracer::new(config.clone()),
             config,
-            tuning,
             leases: Leases::new(),
             sender_streams: SortedMap::new(),
             quotas: SortedMap::new(),
@@ -194,14 +191,14 @@ impl Instrument for StreamsInstrument {
         Class::ALL.iter().for_each(|class| metrics.declare_class(class.id()));
         metrics.declare(SENDER_TABLE, self.config.stream_capacity.into());
         metrics.declare(CONNECTION_SLOTS, self.config.slot_limits().slots.into());
-        metrics.declare(LEASE, self.tuning.lease_length.get());
+        metrics.declare(LEASE, self.config.options.lease_length.get());
         if let Some(quota) = self.config.quota {
             metrics.declare(QUOTA_BURST, quota.message_burst);
             metrics.declare(QUOTA_BYTES, quota.byte_burst);
         }
         metrics.measure_store(MEMORY_PER_STREAM);
         super::buffer_gauges::declare(&self.config, metrics);
-        super::limits::declare(&self.config, &self.tuning, metrics);
+        super::limits::declare(&self.config, metrics);
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {

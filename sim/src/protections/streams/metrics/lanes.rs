@@ -66,7 +66,7 @@ impl Monitor for Lanes {
         // The window limits transfers. Without chunks, each transfer is one frame. With chunks, a transfer
         // can have many frames, so the limit on frames is the receive credit of the lane.
         let has_chunks = now.plan.config.links.chunks.is_some();
-        let window = now.plan.tuning.lane_window.get();
+        let window = now.plan.config.options.lane_window.get();
         let limit = if has_chunks { u64::from(credit_frames(window)) } else { window };
         let used = LimitUse { most: self.peak_in_flight.into(), limit };
         vec![BUSIEST_LANE.figure(used, Vec::new())]

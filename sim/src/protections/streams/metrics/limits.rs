@@ -7,9 +7,9 @@ use crate::metrics::Metrics;
 use crate::plan::keys::streams::{CONFIG, MAIL, PEERS};
 use crate::protections::streams::Config;
 use groundhog_engine::streams::quota::LaneQuota;
-use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
+use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
 
-pub(super) fn declare(config: &Config, tuning: &Tuning, metrics: &mut Metrics) {
+pub(super) fn declare(config: &Config, metrics: &mut Metrics) {
     let slots = config.slot_limits();
     metrics.limit(&CONFIG.stream_capacity, config.stream_capacity.into());
     metrics.limit(&CONFIG.store_budget_bytes, config.store_budget_bytes);
@@ -21,9 +21,9 @@ pub(super) fn declare(config: &Config, tuning: &Tuning, metrics: &mut Metrics) {
     metrics.limit(&CONFIG.slot_pool, slots.pool.into());
     metrics.limit(&CONFIG.inbox_share, slots.inbox.into());
     metrics.limit(&CONFIG.self_share, slots.self_share.into());
-    metrics.limit(&CONFIG.lane_window, tuning.lane_window.get());
-    metrics.limit(&CONFIG.lease_length, tuning.lease_length.get());
-    metrics.limit(&CONFIG.custody_entries, tuning.custody_entries.get() as u64);
+    metrics.limit(&CONFIG.lane_window, config.options.lane_window.get());
+    metrics.limit(&CONFIG.lease_length, config.options.lease_length.get());
+    metrics.limit(&CONFIG.custody_entries, config.options.custody_entries.get() as u64);
     let rate = config.quota.map_or(0, |quota| quota.messages_per_s);
     metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::DEFAULT.messages_per_s);
     if let Some(quota) = config.quota {

@@ -5,8 +5,8 @@
 
 use super::missed_stalls::MissedStalls;
 use super::*;
-use crate::compat::metrics::lower_bounds;
 use crate::figures::Span;
+use crate::metrics::stored::lower_bounds;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::sorted::{SharedSort, SortedMap};
 use crate::words::counted;

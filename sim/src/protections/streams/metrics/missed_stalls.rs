@@ -3,8 +3,8 @@
 use super::*;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::traffic;
-use crate::protections::streams::MailAct;
 use crate::protections::streams::event::transaction::MailGone;
+use crate::protections::streams::{Action, MailAct};
 use crate::sorted::SortedMap;
 use crate::units::MessageId;
 use groundhog_engine::identity::delegation::CLOCK_TOLERANCE_MS;
@@ -40,8 +40,8 @@ impl MissedStalls {
             return Self::default();
         }
         let nodes_with_act = |is_wanted: fn(&MailAct) -> bool| {
-            let is_match = |action| matches!(plan.parsed_act(action), ParsedAct::Plain(Act::Mail(act)) if is_wanted(act));
-            Vec::from_iter(plan.actions.iter().filter(|action| is_match(*action)).map(|action| action.node))
+            let is_match = |action: &Action| matches!(&action.act, Act::Mail(act) if is_wanted(act));
+            Vec::from_iter(plan.actions.iter().filter(|action| is_match(action)).map(|action| action.node))
         };
         // A stall requires that a node leaves its mail untaken while the carriers lose it.
         let losing = nodes_with_act(|act| matches!(act, MailAct::Lose {}));

@@ -5,15 +5,14 @@
 use crate::ledger::loss::LossCause;
 use crate::metrics::{Failure, OVER_BUDGET};
 use crate::units::MessageId;
-use groundhog_engine::commit::CommitError;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::identity::delegation::DelegationError;
-use groundhog_engine::store::StoreError;
 use groundhog_engine::streams::inbox::WitnessError;
 use groundhog_engine::streams::key::{StreamKey, Table};
 use groundhog_engine::streams::node::ReceiveError;
 use groundhog_engine::streams::verify::VerifyError;
 use groundhog_engine::streams::{AdmitError, Refusal, ReserveError};
+use groundhog_engine::{CommitError, StoreError};
 
 /// The state of a node that has made it fail a message.
 #[derive(Clone, Copy)]

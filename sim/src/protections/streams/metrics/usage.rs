@@ -6,7 +6,7 @@
 use super::*;
 use crate::metrics::{Gauge, Metrics};
 use crate::sorted::SortedMap;
-use groundhog_engine::streams::TableUse;
+use groundhog_engine::internal::streams::TableUse;
 
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].
 type UsePerLimit = [u32; 6];
@@ -87,7 +87,7 @@ impl Monitor for Usage {
         let table = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         // One connection can use its own floor and the whole pool.
         let busiest_connection = floor + pool;
-        let custody = now.plan.tuning.custody_entries.get() as u64;
+        let custody = now.plan.config.options.custody_entries.get() as u64;
         // In the order of `LIMITS`.
         let limits: [u64; 6] =
             [busiest_connection.into(), pool.into(), inbox.into(), self_share.into(), table, custody];

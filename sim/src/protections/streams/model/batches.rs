@@ -19,12 +19,13 @@
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
 use crate::units::NodeId;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
-use groundhog_engine::streams::events::EngineEvent;
+use groundhog_engine::RecordName;
+use groundhog_engine::host::observe::{BatchNumber, Roles, Step};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::streams::events::EngineEvent;
 
 /// The phase of a batch. The [module documentation](self) defines each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "the module documentation defines each")]
 pub enum BatchPhase {
     Gathering,
     Temporaries,
@@ -70,13 +71,13 @@ impl Batches {
     }
 
     /// Whether another batch was gathering when the node's latest failed batch failed.
-    pub fn was_gathering_at_failure(&self, node: NodeId) -> bool {
+    pub(crate) fn was_gathering_at_failure(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(|batches| batches.failed_with_another)
     }
 
     /// The number of the node's unfinished batches: those that are closed but neither durable nor failed,
     /// plus the one that is gathering, if any.
-    pub fn unfinished_count(&self, node: NodeId) -> u32 {
+    pub(crate) fn unfinished_count(&self, node: NodeId) -> u32 {
         self.get(node).map_or(0, |batches| batches.writing_count + u32::from(batches.gathering.is_some()))
     }
 

@@ -157,7 +157,7 @@ impl Deliveries {
     }
 
     /// The node and incarnation that first dispatched the message, if any.
-    pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
+    pub(crate) fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
         let state = self.messages.get(message)?;
         (state.stage == Stage::Dispatched).then_some((state.node, state.node_life))
     }

@@ -10,7 +10,7 @@
 use super::prelude::*;
 use super::transactions::TransactionTable;
 use crate::ledger::paged_map::PagedKey;
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::internal::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
 
@@ -231,7 +231,7 @@ impl Interner {
     }
 
     /// The record of this name, if an event has named its stream.
-    pub fn of_name(&self, node: NodeId, name: RecordName) -> Option<RecordNumber> {
+    pub(crate) fn of_name(&self, node: NodeId, name: RecordName) -> Option<RecordNumber> {
         self.records_by_name.get(&(node, name)).copied()
     }
 

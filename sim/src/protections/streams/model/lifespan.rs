@@ -50,7 +50,7 @@ pub struct Lifespans {
 impl Lifespans {
     /// Records the node's wall clock at an admission.
     #[inline]
-    pub fn note_admission(&mut self, node: NodeId, wall: WallMs) {
+    pub(crate) fn note_admission(&mut self, node: NodeId, wall: WallMs) {
         for highest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
             *highest = wall.max(*highest);
         }
@@ -110,7 +110,7 @@ impl Lifespans {
     }
 
     /// Whether the node's clock was past this instant at an admission.
-    pub fn is_past(&self, node: NodeId, spent: WallMs) -> bool {
+    pub(crate) fn is_past(&self, node: NodeId, spent: WallMs) -> bool {
         self.latest(node) > spent
     }
 
@@ -121,7 +121,7 @@ impl Lifespans {
 
     /// Whether the node may have retired the record. If no answer has shown what it holds, what has arrived for it
     /// decides. A record for which nothing has arrived, such as a lease, is never retired.
-    pub fn may_be_retired(&self, node: NodeId, record: Option<RecordNumber>) -> bool {
+    pub(crate) fn may_be_retired(&self, node: NodeId, record: Option<RecordNumber>) -> bool {
         let spent =
             record.and_then(|record| self.of(record).or_else(|| *self.earliest_arrivals.get(record)?));
         spent.is_some_and(|spent| self.is_past(node, spent))

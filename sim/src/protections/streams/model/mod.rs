@@ -231,7 +231,7 @@ impl SharedModel {
 
     /// The number of store acts so far that should have erased the node's record of this stream in `table`,
     /// by clearing the record or removing the store. The stream starts afresh after such an act.
-    pub fn reset_count(&self, node: NodeId, stream: &StreamKey, table: Table) -> usize {
+    pub(crate) fn reset_count(&self, node: NodeId, stream: &StreamKey, table: Table) -> usize {
         self.acts.values().filter(|change| change.has_begun && change.forgets(node, stream, table)).count()
     }
 

@@ -3,8 +3,7 @@
 //! Names are built on demand, so they cost nothing until an invariant is violated.
 
 use super::prelude::*;
-use groundhog_engine::identity::Did;
-use groundhog_engine::streams::key::NetworkId;
+use groundhog_engine::identity::{Did, NetworkId};
 use std::sync::Arc;
 
 /// A stream by its nodes: origin, destination and class.
@@ -35,11 +34,6 @@ impl Names {
             destination: account_of(destination)?,
             class,
         })
-    }
-
-    /// The nodes and class of a stream, or `None` if either account belongs to no node.
-    pub fn ends(&self, stream: &StreamKey) -> Option<StreamEndpoints> {
-        Some((self.node(&stream.origin)?, self.node(&stream.destination)?, stream.class))
     }
 
     /// Formats a stream, as in `n1->n3/application`.

@@ -14,12 +14,15 @@ pub(crate) use crate::protections::streams::event::{Event, Observed, Report, Wor
 pub(crate) use crate::protections::streams::model::interning::{
     DenseMap, PerNode, RecordNumber, StreamNumber, TransactionNumber,
 };
-pub(crate) use crate::protections::streams::{Act, ParsedAct, Plan, StoreAct};
+pub(crate) use crate::protections::streams::{Act, Plan, StoreAct};
 pub(crate) use crate::units::{FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
-pub(crate) use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
-pub(crate) use groundhog_engine::streams::events::EngineEvent;
+pub(crate) use groundhog_engine::RecordName;
+pub(crate) use groundhog_engine::host::observe::BatchNumber;
+pub(crate) use groundhog_engine::internal::host::observe::CommitEvent;
+pub(crate) use groundhog_engine::internal::streams::events::EngineEvent;
+pub(crate) use groundhog_engine::internal::streams::record::Stored;
+pub(crate) use groundhog_engine::streams::Introducer;
 pub(crate) use groundhog_engine::streams::key::{Class, StreamKey, Table};
-pub(crate) use groundhog_engine::streams::record::{Introducer, Stored};
 pub(crate) use groundhog_engine::streams::slots::SlotLimits;
 pub(crate) use groundhog_engine::streams::window::VerdictKind;
 pub(crate) use groundhog_engine::units::WallMs;

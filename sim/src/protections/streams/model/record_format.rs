@@ -13,9 +13,9 @@
 use super::lifespan::spent_after_expiry_ms;
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
-use groundhog_engine::host::observe::number as append_leb128;
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::streams::record::{CustodyEntry, KEY_MAX_BYTES};
+use groundhog_engine::internal::host::observe::number as append_leb128;
+use groundhog_engine::internal::streams::record::{CustodyEntry, KEY_MAX_BYTES};
 use groundhog_engine::streams::slots::SlotIndex;
 use groundhog_engine::streams::window::Window;
 use groundhog_engine::units::Sequence;
@@ -212,7 +212,7 @@ impl Parser<'_> {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::stream;
-    use groundhog_engine::streams::record;
+    use groundhog_engine::internal::streams::record;
 
     #[test]
     fn the_engine_agrees_on_every_prefix_and_flipped_bit_of_a_record() {

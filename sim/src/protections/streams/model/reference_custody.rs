@@ -56,13 +56,13 @@ impl Delivery {
     }
 
     /// Like [`Self::may_be_held`], but also counts an arrival that has no answer yet.
-    pub fn may_have_entered(&self, life: Life, now: WallMs) -> bool {
+    pub(crate) fn may_have_entered(&self, life: Life, now: WallMs) -> bool {
         self.may_be_held(life, now) || (self.pending && !self.taken && now <= self.spent)
     }
 
     /// Whether earlier arrivals may have left it in custody in incarnation `life`, when the clock shows
     /// `now`.
-    pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
+    pub(crate) fn may_be_held(&self, life: Life, now: WallMs) -> bool {
         let failed_batch_may_be_on_disk = self.failed_in.is_some_and(|failed_in| failed_in < life);
         let may_have_entered_unobserved = self.unanswered || failed_batch_may_be_on_disk;
         // Mail that was taken cannot enter custody again, because its record marks it as a replay. If a fault

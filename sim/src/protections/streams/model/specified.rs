@@ -2,7 +2,6 @@
 //! checking.
 
 use crate::protections::streams::Quota;
-use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::chunks::ReassemblyLimits;
 use groundhog_engine::streams::slots::SlotLimits;
 use std::num::NonZero;
@@ -58,11 +57,6 @@ pub const fn slots(successors: u8) -> SlotLimits {
     SlotLimits { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
 }
 
-/// The production lease length, custody size and lane window.
-pub fn tuning() -> Tuning {
-    let mut tuning = Tuning::default();
-    tuning.lease_length = const { NonZero::new(64).unwrap() };
-    tuning.custody_entries = const { NonZero::new(64).unwrap() };
-    tuning.lane_window = const { NonZero::new(8).unwrap() };
-    tuning
-}
+pub(crate) const LEASE_LENGTH: NonZero<u64> = NonZero::new(64).unwrap();
+pub(crate) const CUSTODY_ENTRIES: NonZero<usize> = NonZero::new(64).unwrap();
+pub(crate) const LANE_WINDOW: NonZero<u64> = NonZero::new(8).unwrap();

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::plan::{Fault, FaultKind, LinkFault};
-use crate::protections::streams::workload::fault::ParsedFault;
+use crate::protections::streams::OwnFault;
 
 /// What a stall blocks while it lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,9 +33,9 @@ impl Stall {
                 fault: LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel },
                 ..
             } => Some(Self::Channel { from, to, one_way, channel }),
-            _ => match plan.parsed_faults.get(&fault.id)? {
-                ParsedFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
-                ParsedFault::Store { .. } | ParsedFault::Shutdown(_) => None,
+            _ => match plan.own_faults.get(&fault.id)? {
+                OwnFault::StallHandler { node, class } => Some(Self::Handler(*node, *class)),
+                OwnFault::Store { .. } | OwnFault::Shutdown { .. } => None,
             },
         }
     }

@@ -13,8 +13,6 @@ pub struct StoreChange {
     pub node: NodeId,
     /// The act itself.
     pub act: StoreAct,
-    /// Whether the node keeps running during the act.
-    pub while_it_runs: bool,
     /// The records that the act names. Empty if it affects all records or none.
     pub records: Vec<(RecordName, StreamKey, Table)>,
     /// Whether it has begun.
@@ -23,7 +21,7 @@ pub struct StoreChange {
 
 impl StoreChange {
     /// Whether the act removes all of the node's records.
-    pub const fn removes_all_records(&self) -> bool {
+    pub(crate) const fn removes_all_records(&self) -> bool {
         matches!(self.act, StoreAct::RemoveStore)
     }
 
@@ -54,9 +52,9 @@ pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
         let stream = names.key(plan, endpoints)?;
         Some((record_name_of(record.table, &stream), stream, record.table))
     };
-    let changes = plan.store_acts().map(|(fault, node, act, stopped_us)| {
+    let changes = plan.store_acts().map(|(fault, node, act)| {
         let records = act.records().iter().filter_map(resolve).collect();
-        (fault, StoreChange { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })
+        (fault, StoreChange { node, act: *act, records, has_begun: false })
     });
     changes.collect()
 }

@@ -6,7 +6,7 @@
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::streams::window::Window;
 
 /// The number of sequences that a window covers.
@@ -151,7 +151,8 @@ pub fn window_in(image: &RecordImage) -> Option<ReferenceWindow> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_engine::streams::record::{Introducer, encode_receiver, encode_sender};
+    use groundhog_engine::internal::streams::record::{encode_receiver, encode_sender};
+    use groundhog_engine::streams::Introducer;
     use groundhog_engine::units::Sequence;
 
     #[test]

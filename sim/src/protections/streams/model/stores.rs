@@ -11,7 +11,7 @@
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::store::name::FileName;
+use groundhog_engine::internal::store::name::FileName;
 
 /// A record that cannot be restored.
 #[derive(Clone, Debug)]

@@ -61,7 +61,7 @@ impl Position {
 
     /// Whether it is in (`predecessor`, `own`], the range that the member at `own` is responsible for. A
     /// member that is its own predecessor is alone, and is responsible for the whole ring.
-    pub fn is_answered_by(self, predecessor: Self, own: Self) -> bool {
+    pub(crate) fn is_answered_by(self, predecessor: Self, own: Self) -> bool {
         let is_alone = predecessor == own;
         is_alone || (self != predecessor && predecessor.to(self) <= predecessor.to(own))
     }
@@ -190,7 +190,7 @@ impl View {
     }
 
     /// Removes a member whose connection failed or that announced its departure.
-    pub fn drop_member(&mut self, node: NodeId) {
+    pub(crate) fn drop_member(&mut self, node: NodeId) {
         if self.holds(node) {
             self.predecessor = self.predecessor.filter(|predecessor| *predecessor != node);
             self.successors.retain(|successor| *successor != node);
@@ -208,21 +208,26 @@ impl View {
     }
 
     /// Whether `own` is responsible for the position, according to this view.
-    pub fn is_responsible_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
+    pub(crate) fn is_responsible_for(&self, order: &Order, own: NodeId, position: Position) -> bool {
         let predecessor = self.predecessor.unwrap_or(own);
         position.is_answered_by(order.position(predecessor), order.position(own))
     }
 
     /// The member that is responsible for the position according to this view: the first at or after it,
     /// including `own`.
-    pub fn owner_of(&self, order: &Order, own: NodeId, position: Position) -> NodeId {
+    pub(crate) fn owner_of(&self, order: &Order, own: NodeId, position: Position) -> NodeId {
         let known_members = self.peers.iter().copied().chain([own]);
         known_members.min_by_key(|node| position.to(order.position(*node))).unwrap_or(own)
     }
 
     /// The members that should hold data for the position according to this view: the owner, then its
     /// successors in order.
-    pub fn holders_of(&self, order: &Order, own: NodeId, position: Position) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn holders_of(
+        &self,
+        order: &Order,
+        own: NodeId,
+        position: Position,
+    ) -> impl Iterator<Item = NodeId> {
         let owner = self.owner_of(order, own, position);
         let is_known = move |member: &NodeId| *member == own || self.holds(*member);
         std::iter::once(owner).chain(order.after(owner).filter(is_known))

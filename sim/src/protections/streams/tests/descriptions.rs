@@ -162,7 +162,7 @@ fn faults_are_described_in_sentences() {
             "the wall clock of node 1 jumps by -400 ms at 20 ms",
         ),
     ] {
-        plan.faults = vec![Fault { id: FaultId(0), at, until_us, kind }];
+        plan.faults = vec![Fault::new(FaultId(0), at, kind, until_us)];
         assert_eq!(plan.sentences(), [sentence]);
     }
 }
@@ -193,7 +193,7 @@ fn a_label_shows_kind_and_target() {
         (link(Some(1), BOTH_WAYS, LinkFault::Partition), "partition, node 3<->5, link 1"),
     ];
     for (kind, label) in cases {
-        let fault = Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind };
+        let fault = Fault::new(FaultId(0), When::Time { us: 0 }, kind, None);
         assert_eq!(plan.describe_fault(&fault).label(), label);
     }
 }

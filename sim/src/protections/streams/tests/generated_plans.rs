@@ -29,6 +29,8 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         disk: vec![(DiskProfile::Strict, 1), (DiskProfile::Ordered, 1)],
         draws: BTreeMap::new(),
         seeds_per_thousand: 1_000,
+        script: Default::default(),
+        log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };

@@ -2,13 +2,11 @@
 //! neighbours, so the work grows linearly with the number of nodes.
 
 use crate::plan::{
-    Action, ClockPlan, Costs, Crypto, DiskLatency, DiskProfile, Entry, FORMAT, LinkPlan, NodePlan, Plan,
-    Profile,
+    Action, ClockPlan, Costs, Crypto, DiskLatency, DiskProfile, Entry, LinkPlan, NodePlan, Plan, Profile,
 };
 use crate::protections::streams::{Act, Burst, Config, Streams};
 use crate::units::{ActionId, NodeId};
 use groundhog_engine::streams::key::Class;
-use std::collections::BTreeMap;
 
 /// The number of neighbours that a node is linked to on each side.
 const NEIGHBOURS_PER_SIDE: u16 = 4;
@@ -108,38 +106,31 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         loss_per_mille: 0,
         duplicate_per_mille: 0,
     };
+    let profile = Profile {
+        disk: DiskProfile::Strict,
+        disk_latency: DiskLatency {
+            metadata_ns: 15_000,
+            transfer_ns: 8_000,
+            flush_ns: 300_000,
+            flush_directory_ns: 300_000,
+            jitter_per_mille: 500,
+        },
+        costs: Costs {
+            signature_ns: 20_000,
+            verification_ns: 53_000,
+            hash_kib_ns: 2_500,
+            code_kib_ns: 600,
+            handler_ns: 20_000,
+        },
+        disk_capacity_bytes: 0,
+        disk_ignores_case: false,
+    };
     Plan {
-        format: FORMAT,
-        groundhog: env!("CARGO_PKG_VERSION").to_owned(),
-        scenario: "yardstick".to_owned(),
         seed: 1,
         schedule_seed: 1,
-        bugs: Vec::new(),
         crypto,
         // Close to the default machine profile of scenarios.
-        profile: Profile {
-            disk: DiskProfile::Strict,
-            disk_latency: DiskLatency {
-                metadata_ns: 15_000,
-                transfer_ns: 8_000,
-                flush_ns: 300_000,
-                flush_directory_ns: 300_000,
-                jitter_per_mille: 500,
-            },
-            costs: Costs {
-                signature_ns: 20_000,
-                verification_ns: 53_000,
-                hash_kib_ns: 2_500,
-                code_kib_ns: 600,
-                handler_ns: 20_000,
-            },
-            disk_capacity_bytes: 0,
-            disk_ignores_case: false,
-        },
-        protection: Streams.into(),
         // Only a minimal case has this field, which names the invariant that it violates.
-        shows: None,
-        regression: None,
         config: Entry::of(&Config { delegation_lifetime_ms: 86_400_000, quota: None, ..Config::default() }),
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 8, clock: ClockPlan::default() })
@@ -147,14 +138,7 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         links: (0..nodes)
             .flat_map(|a| (1..=NEIGHBOURS_PER_SIDE).map(move |distance| link(a, (a + distance) % nodes)))
             .collect(),
-        actions: Vec::new(),
-        faults: Vec::new(),
-        quiesce_us: 0,
-        end_us: 0,
-        deviations: BTreeMap::new(),
-        swarm: Default::default(),
-        // The protection adds no fields of its own to this plan.
-        own: Entry::default(),
+        ..Plan::new("yardstick", Streams.into(), profile)
     }
 }
 

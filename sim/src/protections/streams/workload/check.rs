@@ -1,13 +1,12 @@
 //! Validates the streams-specific parts of a plan: its limits, ring, links, actions and faults. Plans can be
 //! written by hand, so each error names the entry that is wrong and the reason.
 
-use super::acts::{Act, ActionContext, ParsedAct};
-use super::fault::ParsedFault;
+use super::acts::{Act, ActionContext};
 use crate::plan::PlanError;
 use crate::plan::check::{MAX_CALENDAR_SPAN_MS, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
 use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{
-    ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, Plan, ReferencesPlan, RingPlan,
+    ChunksPlan, HOP_BUDGET, LinkTemplate, LinksPlan, OwnFault, Plan, ReferencesPlan, RingPlan,
 };
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -52,6 +51,7 @@ impl Plan {
 
     fn check_config(&self) -> Result<(), PlanError> {
         let config = &self.config;
+        config.check_options()?;
         ensure_in_range("config.stream_capacity", config.stream_capacity.into(), 1, MAX_STREAM_CAPACITY)?;
         ensure_in_range(
             "config.store_budget_bytes",
@@ -77,7 +77,7 @@ impl Plan {
         if let Some(mail) = config.mail {
             mail.check()?;
         }
-        for node in &self.nodes_without_store {
+        for node in &self.config.options.nodes_without_store {
             self.node_exists(*node, format_args!("config.options.nodes_without_store"))?;
         }
         check_link_features(&config.links)
@@ -124,10 +124,10 @@ impl Plan {
         let mut relays = SortedSet::new();
         let mut destinations = SortedSet::new();
         for action in &self.actions {
-            let (via, to) = match self.parsed_act(action) {
-                ParsedAct::Plain(Act::Send(burst)) => (burst.via, burst.to),
-                ParsedAct::Plain(Act::Flood(flood)) => (flood.via, flood.to),
-                ParsedAct::Plain(Act::Reconnect { .. }) => continue,
+            let (via, to) = match &action.act {
+                Act::Send(burst) => (burst.via, burst.to),
+                Act::Flood(flood) => (flood.via, flood.to),
+                Act::Reconnect { .. } => continue,
                 _ => return SortedSet::new(),
             };
             relays.extend(via);
@@ -150,12 +150,12 @@ impl Plan {
 
     /// Checks that each streams-specific fault names existing nodes, and only records in its own node's store.
     fn check_faults(&self) -> Result<(), PlanError> {
-        for (id, fault) in &self.parsed_faults {
+        for (id, fault) in &self.own_faults {
             let entry = format_args!("fault {}", id.0);
             let (node, records) = match fault {
-                ParsedFault::StallHandler { node, .. } => (*node, Vec::new()),
-                ParsedFault::Shutdown(shutdown) => (shutdown.node, Vec::new()),
-                ParsedFault::Store { node, edit, .. } => (*node, edit.records()),
+                OwnFault::StallHandler { node, .. } => (*node, Vec::new()),
+                OwnFault::Shutdown { node, .. } => (*node, Vec::new()),
+                OwnFault::Store { node, act, .. } => (*node, act.records()),
             };
             self.node_exists(node, entry)?;
             for record in records {

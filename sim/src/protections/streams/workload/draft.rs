@@ -174,7 +174,7 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
     }
     let hub_streams = load::sample_hub_streams_and_waves(shared);
     let config = config::sample(shared);
-    shared.config = config::to_plan_entry(shared, &config);
+    shared.config = plan::Entry::of(&config);
     let mut draft =
         Draft { shared, config, ring, hub_streams, typed_actions: Vec::new(), overrun: Overrun::default() };
     let draft = &mut draft;
@@ -215,8 +215,8 @@ pub(crate) fn generate(shared: &mut plan::Draft) {
 
 /// Reports the keys that this plan does not use.
 fn report_unused_keys(draft: &Draft<'_>) {
-    use keys::streams::{LANES, PROPERTIES, RING, RingKeys};
-    draft.check_dependencies(PROPERTIES);
+    use keys::streams::{LANES, RING, RingKeys, SECTIONS};
+    draft.check_dependencies(SECTIONS);
     let is_narrowing = |kind: &plan::FaultKind| {
         matches!(kind, plan::FaultKind::Link { fault: plan::LinkFault::Bandwidth { .. }, .. })
     };
@@ -227,9 +227,9 @@ fn report_unused_keys(draft: &Draft<'_>) {
         draft.check_dependency(&[LANES.send_buffer_bytes.path], &narrowing_keys);
     }
     draft.check_section_dependency(RingKeys::SECTION.name, &[RING.successors.path]);
-    draft.check_hubs(PROPERTIES);
+    draft.check_hubs(SECTIONS);
     if draft.ring.is_some() {
-        for sections in [keys::SHARED, PROPERTIES] {
+        for sections in [keys::SHARED, SECTIONS] {
             draft.report_unused_for(Topology::NoRing, sections, "set ring.successors=0");
         }
     }

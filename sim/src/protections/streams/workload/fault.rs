@@ -1,23 +1,31 @@
-//! The faults that only streams has: stalled handlers and changes to a store. A plan stores them as JSON in
+//! The faults that only streams has: shutdowns, stalled handlers and changes to a store. They are stored in
 //! [`FaultKind::Own`].
 //!
 //! This file also generates the `[handlers]` section: stalled handlers and slow processors.
 
 use super::draft::prelude::*;
-use super::rewrites::Rewrite;
-use super::shutdowns::Shutdown;
 use crate::plan::keys::streams::HANDLERS;
 use crate::plan::script::ClassName;
 use crate::plan::{Entry, FaultDescription, Span};
-use crate::protections::streams::RecordOf;
 use crate::words::time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A fault that is specific to streams.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]
 pub enum OwnFault {
+    /// The node drops its engine, waits until the engine has closed the store, and exits. A node that is not
+    /// ready ignores it.
+    ///
+    /// The process is killed if it is still closing when all faults end, or at an `until_us` that a plan gives.
+    Shutdown {
+        /// The node that shuts down.
+        node: NodeId,
+        /// How long the node stays down after it has exited, in microseconds.
+        #[schemars(extend("default" = 50_000))]
+        stopped_us: u64,
+    },
     /// A node's handler of one class finishes nothing while this lasts.
     StallHandler {
         /// The affected node.
@@ -41,42 +49,8 @@ pub enum OwnFault {
 
 impl OwnFault {
     /// The `kind` of each variant in a plan.
-    pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
-}
+    pub(crate) const KINDS: [&str; 3] = ["shutdown", "stall-handler", "store"];
 
-/// A streams-specific fault in the form in which the simulator executes it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ParsedFault {
-    StallHandler { node: NodeId, class: Class },
-    Store { node: NodeId, edit: StoreEdit, stopped_us: u64 },
-    Shutdown(Shutdown),
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum StoreEdit {
-    Act(StoreAct),
-    Rewrite(Rewrite, RecordOf),
-    /// Leaves the store as a release up to 0.1.6 does.
-    RemoveNote,
-}
-
-impl StoreEdit {
-    /// The records that the edit refers to.
-    pub fn records(&self) -> Vec<RecordOf> {
-        match self {
-            Self::Act(act) => act.records(),
-            Self::Rewrite(_, record) => vec![*record],
-            Self::RemoveNote => Vec::new(),
-        }
-    }
-
-    /// Whether it lasts until the fault's end time. Only a lowered budget does.
-    pub const fn has_duration(&self) -> bool {
-        matches!(self, Self::Act(StoreAct::LowerBudget { .. }))
-    }
-}
-
-impl ParsedFault {
     /// Describes the fault for reports. `end_phrase` is the text for its end time.
     pub fn describe(&self, end_phrase: &str) -> FaultDescription {
         match self {
@@ -87,18 +61,15 @@ impl ParsedFault {
                     ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }
             }
-            Self::Shutdown(shutdown) => shutdown.describe(),
-            Self::Store { node, edit, stopped_us } => {
-                let (kind, sentence_start) = match edit {
-                    StoreEdit::Act(act) => act.kind_and_description(*node),
-                    StoreEdit::Rewrite(rewrite, record) => rewrite.kind_and_description(*record),
-                    StoreEdit::RemoveNote => {
-                        ("note-removed", format!("the note of the store of {node} is removed"))
-                    }
-                };
+            Self::Shutdown { node, stopped_us } => {
+                let sentence = format!("{node} shuts down cleanly, and stays down for {}", time(*stopped_us));
+                FaultDescription { lasts: false, ..FaultDescription::lasting("shutdown", *node, sentence) }
+            }
+            Self::Store { node, act, stopped_us } => {
+                let (kind, sentence_start) = act.kind_and_description(*node);
                 let label_suffix =
-                    edit.records().first().map_or_else(String::new, |record| format!(": {record}"));
-                let sentence_end = if edit.has_duration() {
+                    act.records().first().map_or_else(String::new, |record| format!(": {record}"));
+                let sentence_end = if act.has_duration() {
                     end_phrase.to_owned()
                 } else if *stopped_us == 0 {
                     ", while it runs".to_owned()

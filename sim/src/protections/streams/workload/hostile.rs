@@ -3,7 +3,7 @@
 
 use super::draft::prelude::*;
 use crate::plan::keys::streams::PEERS;
-use crate::protections::streams::Config;
+use crate::protections::streams::{Config, Flood};
 use crate::units::ActionId;
 use crate::words::{apart, counted};
 use serde::{Deserialize, Serialize};
@@ -25,16 +25,16 @@ pub(crate) enum Hostility {
 }
 
 /// The action of a hostile peer.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct HostileBurst {
-    pub hostility: Hostility,
-    pub to: NodeId,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HostileBurst {
+    pub(crate) hostility: Hostility,
+    pub(crate) to: NodeId,
     /// Bursts with the same number share an account.
-    pub party: u32,
-    pub count: u32,
-    pub every_us: u64,
+    pub(crate) party: u32,
+    pub(crate) count: u32,
+    pub(crate) every_us: u64,
     /// Bytes of data in each message.
-    pub bytes: u32,
+    pub(crate) bytes: u32,
 }
 
 /// The message size of the kinds that need no particular one.
@@ -88,7 +88,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
                 id: ActionId(0),
                 at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, NO_DURATION),
                 node,
-                act: burst.into(),
+                act: Act::Hostile(burst).into(),
             });
         }
     }
@@ -98,6 +98,12 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
 impl HostileBurst {
     /// The class of its frames, except that a batch uses every lane.
     pub const CLASS: Class = Class::Application;
+
+    /// A flood with the same frames, in number and size.
+    pub(super) const fn as_flood(&self) -> Flood {
+        let &Self { to, party, count, every_us, bytes, .. } = self;
+        Flood { count, every_us, bytes, ..Flood::one(to, Self::CLASS, party) }
+    }
 
     /// Describes the burst in a sentence. `node` is the hostile peer.
     pub fn describe(&self, node: NodeId) -> String {
@@ -131,5 +137,15 @@ impl Hostility {
     /// Whether the configuration allows this kind. Hostile payloads need a namespace.
     pub fn applies_to(self, config: &Config) -> bool {
         self != Self::Payloads || config.links.namespace.is_some()
+    }
+}
+
+impl crate::protections::streams::Plan {
+    /// What each hostile action sends.
+    pub(crate) fn hostilities(&self) -> impl Iterator<Item = (ActionId, Hostility)> {
+        self.actions.iter().filter_map(|action| match action.act {
+            Act::Hostile(burst) => Some((action.id, burst.hostility)),
+            _ => None,
+        })
     }
 }

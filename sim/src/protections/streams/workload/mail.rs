@@ -7,7 +7,7 @@ use crate::plan::keys::streams::MAIL;
 use crate::plan::{self, PlanError};
 use crate::units::NodeId;
 use crate::words::{counted, time};
-use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
+use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -6,13 +6,13 @@ use crate::protections::streams::model::record_format::{
     MAX_CUSTODY_ENTRIES, RECEIVER_TAG, SENDER_TAG, encode_key, parse,
 };
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
-use groundhog_engine::host::observe::number as append_varint;
+use groundhog_engine::internal::host::observe::number as append_varint;
 use groundhog_engine::streams::key::StreamKey;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Rewrite {
+pub enum Rewrite {
     /// The old value with one more byte.
     TrailingByte,
     /// The old value without its last byte.
@@ -138,9 +138,9 @@ mod tests {
     use crate::invariants::{FileVersion, RecordImage};
     use crate::protections::streams::invariants::fake::stream;
     use groundhog_engine::host::observe::BatchNumber;
+    use groundhog_engine::internal::store::frame::{self, FrameError};
+    use groundhog_engine::internal::streams::record::{RecordError, decode};
     use groundhog_engine::store::Record;
-    use groundhog_engine::store::frame::{self, FrameError};
-    use groundhog_engine::streams::record::{RecordError, decode};
     use groundhog_engine::streams::window::InvalidWindow;
     use groundhog_engine::units::Sequence;
 

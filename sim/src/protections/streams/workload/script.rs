@@ -1,9 +1,7 @@
 //! The entries that the script of a streams scenario can have, and the parts of them that only streams can add.
 
 use super::draft::prelude::*;
-use super::fault::ParsedFault;
 use super::mail_episodes;
-use super::shutdowns::Shutdown;
 use crate::plan::generator::LaneBurst;
 use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::MAIL;
@@ -32,15 +30,14 @@ pub(crate) static KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     stall.implies = mail_defaults;
     stall.uses = vec![&MAIL.origins, &MAIL.mails, &MAIL.bytes, &MAIL.away_ms];
     kinds.push(stall);
-    kinds.extend(EntryKind::faults::<Shutdown>(identify));
     kinds.extend(EntryKind::faults::<OwnFault>(identify));
     kinds
 });
 
 fn identify(example: &Entry) -> (String, Role) {
-    let fault = ParsedFault::read(example).expect("the example is complete");
+    let fault = example.read_validated::<OwnFault>();
     let description = fault.describe("");
-    let lasts = description.lasts || matches!(fault, ParsedFault::Store { edit, .. } if edit.has_duration());
+    let lasts = description.lasts || matches!(fault, OwnFault::Store { act, .. } if act.has_duration());
     (description.kind.to_owned(), Role::Fault { lasts })
 }
 

@@ -7,7 +7,7 @@
 use super::draft::PlannedStream;
 use super::hostile::HostileBurst;
 use crate::plan::LinkPlan;
-use crate::protections::streams::{Act, Action, Burst, Flood, ParsedAct, Plan, RingPlan, Route};
+use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
@@ -40,7 +40,7 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
     // No node counts as idle before all faults have ended, at `quiesce_us`.
     let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
-        last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(plan.parsed_act(action))));
+        last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
         backlog.add_action(action);
     }
     let disks_ns = backlog.remaining_writes_ns();
@@ -50,17 +50,16 @@ pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
 }
 
 /// The time from the first frame of an action to its last.
-fn sending_us(act: ParsedAct<'_>) -> u64 {
+fn sending_us(act: &Act) -> u64 {
     let series_us = |count: u32, every_us: u64| every_us.saturating_mul(count.saturating_sub(1).into());
     match act {
-        ParsedAct::Plain(&Act::Send(Burst { count, every_us, copies, copy_every_us, .. })) => {
+        &Act::Send(Burst { count, every_us, copies, copy_every_us, .. }) => {
             series_us(count, every_us).saturating_add(series_us(copies, copy_every_us))
         }
-        ParsedAct::Plain(
-            &Act::Flood(Flood { count, every_us, .. }) | &Act::Signalling { count, every_us, .. },
-        )
-        | ParsedAct::Hostile(&HostileBurst { count, every_us, .. }) => series_us(count, every_us),
-        ParsedAct::Plain(_) => 0,
+        &Act::Flood(Flood { count, every_us, .. })
+        | &Act::Signalling { count, every_us, .. }
+        | &Act::Hostile(HostileBurst { count, every_us, .. }) => series_us(count, every_us),
+        _ => 0,
     }
 }
 
@@ -111,8 +110,8 @@ struct Backlog<'a> {
 impl Backlog<'_> {
     /// Adds the work of a burst or flood. Other actions are ignored.
     fn add_action(&mut self, action: &Action) {
-        match self.plan.parsed_act(action) {
-            ParsedAct::Plain(Act::Send(burst)) => {
+        match &action.act {
+            Act::Send(burst) => {
                 let frames_per_message = match self.plan.config.links.chunks {
                     Some(chunks) => burst.bytes.div_ceil(chunks.chunk_bytes).max(1),
                     None => 1,
@@ -121,16 +120,16 @@ impl Backlog<'_> {
             }
             // A flood causes the same work as a burst of its size. It is assumed to travel over the ring,
             // unless it names a relay in `via`.
-            ParsedAct::Plain(&Act::Flood(Flood { to, via, class, count, bytes, .. })) => {
+            &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
                 let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
                 self.add_burst(action, &burst, 1);
             }
-            ParsedAct::Hostile(&HostileBurst { to, count, bytes, .. }) => {
+            &Act::Hostile(HostileBurst { to, count, bytes, .. }) => {
                 let burst = Burst { route: Route::Ring, count, bytes, ..Burst::one(to, HostileBurst::CLASS) };
                 self.add_burst(action, &burst, 1);
             }
-            ParsedAct::Plain(_) => {}
+            _ => {}
         }
     }
 
@@ -173,7 +172,7 @@ impl Backlog<'_> {
     /// and each such window of frames is assumed to take one slowest round trip.
     fn lane_work_us(&self, node: NodeId, next: Option<NodeId>, frames: u64) -> u64 {
         let round_trip_ns = self.transit_between_ns(node, next).saturating_mul(2);
-        let windows = frames.div_ceil(self.plan.tuning.lane_window.get());
+        let windows = frames.div_ceil(self.plan.config.options.lane_window.get());
         round_trip_ns.saturating_mul(windows).div_ceil(1_000)
     }
 
@@ -228,10 +227,10 @@ mod tests {
 
     /// The time at which a modified benchmark plan becomes idle, in milliseconds. In that plan, each node
     /// sends one burst on each of its 16 streams, and all bursts start together.
-    fn idle_at_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
+    fn idle_at_ms(act: impl FnOnce(&mut Plan)) -> u64 {
         let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 10, Crypto::KeyedHash);
         plan.quiesce_us = 0;
-        edit(&mut plan);
+        act(&mut plan);
         estimate_idle_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000
     }
 
@@ -254,8 +253,8 @@ mod tests {
             // The receiver runs its handler once for a message.
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];
-        for (index, (edit, min_increase_ms)) in slowdowns.into_iter().enumerate() {
-            let actual_ms = idle_at_ms(edit);
+        for (index, (act, min_increase_ms)) in slowdowns.into_iter().enumerate() {
+            let actual_ms = idle_at_ms(act);
             assert!(
                 actual_ms >= baseline_ms + min_increase_ms,
                 "{index}: {baseline_ms} ms, then {actual_ms} ms"

@@ -2,46 +2,6 @@
 
 use super::draft::prelude::*;
 use crate::plan::keys::streams::STORE;
-use crate::plan::{Entry, FaultDescription};
-use crate::words::time;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// The node drops its engine, waits until the engine has closed the store, and exits. A node that is not
-/// ready ignores it.
-///
-/// The process is killed if it is still closing when all faults end, or at an `until_us` that a plan gives.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Shutdown {
-    kind: ShutdownKind,
-    /// The node that shuts down.
-    pub node: NodeId,
-    /// How long the node stays down after it has exited, in microseconds.
-    #[schemars(extend("default" = 50_000))]
-    pub stopped_us: u64,
-}
-
-#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-enum ShutdownKind {
-    Shutdown,
-}
-
-impl Shutdown {
-    pub const KIND: &str = "shutdown";
-
-    /// Whether the entry is meant to be a shutdown, even if it is not a valid one.
-    pub fn is_kind_of(entry: &Entry) -> bool {
-        entry.fields().get("kind").is_some_and(|kind| kind == Self::KIND)
-    }
-
-    pub fn describe(&self) -> FaultDescription {
-        let Self { node, stopped_us, .. } = *self;
-        let sentence = format!("{node} shuts down cleanly, and stays down for {}", time(stopped_us));
-        FaultDescription { lasts: false, ..FaultDescription::lasting(Self::KIND, node, sentence) }
-    }
-}
 
 /// The time in which a burst's last message usually reaches the receiver's disk.
 const LAST_MESSAGE_US: u64 = 3_000;
@@ -66,8 +26,7 @@ pub(super) fn generate(draft: &mut Draft<'_>) -> bool {
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
         let stopped_us =
             draft.limit_and_report(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
-        let shutdown = Shutdown { kind: ShutdownKind::Shutdown, node, stopped_us };
-        draft.fault(When::Time { us: at_us }, None, FaultKind::Own(Entry::of(&shutdown)));
+        draft.fault(When::Time { us: at_us }, None, OwnFault::Shutdown { node, stopped_us }.into());
     }
     true
 }

@@ -102,6 +102,9 @@ pub(crate) fn attach_schedules(actions: &mut [plan::Action], senders: &[Sender])
     let mut actions = actions.iter_mut();
     for sender in senders {
         let action = actions.find(|action| action.node == sender.node).expect("each sender has an action");
-        action.act = sender.scheduled(&action.act);
+        action.act.change(|act: &mut Act| {
+            let Act::Send(burst) = act else { unreachable!("the first action of a sender is its burst") };
+            burst.schedule = Some(sender.schedule);
+        });
     }
 }

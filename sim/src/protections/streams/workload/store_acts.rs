@@ -3,6 +3,7 @@
 //!
 //! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
 
+use super::rewrites::Rewrite;
 use crate::plan::script::{ClassName, TableName};
 use crate::units::NodeId;
 use crate::words::count;
@@ -117,6 +118,17 @@ pub enum StoreAct {
     },
     /// A snapshot of all streams, as an older build wrote it, is added to the store.
     SharedSnapshot,
+    /// The record is edited, and gets a valid checksum.
+    #[serde(skip)]
+    Rewrite {
+        /// The affected record.
+        of: RecordOf,
+        /// The edit.
+        rewrite: Rewrite,
+    },
+    /// The store's note is removed, which leaves the store as a release up to 0.1.6 does.
+    #[serde(skip)]
+    RemoveNote,
 }
 
 /// Formats the record as in `sender record of n1->n3/control`.
@@ -160,6 +172,8 @@ impl StoreAct {
                 "record-without-charge",
                 format!("{target} is replaced by a legacy record without a slot charge"),
             ),
+            Self::Rewrite { of, rewrite } => rewrite.kind_and_description(*of),
+            Self::RemoveNote => ("note-removed", format!("the note of the store of {node} is removed")),
             Self::SharedSnapshot => {
                 let change = "gets a snapshot of all streams from an older build";
                 ("shared-snapshot", format!("the store of {node} {change}"))
@@ -177,10 +191,18 @@ impl StoreAct {
             | Self::FlipBit { of, .. }
             | Self::Unreadable { of, .. }
             | Self::Clear { of }
+            | Self::Rewrite { of, .. }
             | Self::WithoutCharge { of } => vec![of],
             Self::Rename { of, to: other } | Self::Swap { of, with: other } => vec![of, other],
-            Self::RemoveStore | Self::LowerBudget { .. } | Self::SharedSnapshot => Vec::new(),
+            Self::RemoveStore | Self::RemoveNote | Self::LowerBudget { .. } | Self::SharedSnapshot => {
+                Vec::new()
+            }
         }
+    }
+
+    /// Whether it lasts until the fault's end time. Only a lowered budget does.
+    pub(crate) const fn has_duration(&self) -> bool {
+        matches!(self, Self::LowerBudget { .. })
     }
 
     /// Whether it erases replay state, so that the affected streams start afresh.

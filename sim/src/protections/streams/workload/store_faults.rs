@@ -5,7 +5,6 @@
 //! of mail, is the node that stores it.
 
 use super::draft::{Draft, PlannedBurst, PlannedStream};
-use super::fault::{ParsedFault, StoreEdit};
 use super::rewrites::Rewrite;
 use crate::plan::generator::adjust::LONGER_CHAOS;
 use crate::plan::keys::streams::STORE;
@@ -156,13 +155,13 @@ fn add_act(draft: &mut Draft<'_>, kind: &ActKind, table: Table, bursts: &BurstPa
     let max_stopped_us = draft.chaos_us / 20;
     // If the downtime has to be shortened, the user is told to lengthen the fault period.
     let stopped_us = draft.limit_and_report(&STORE.stopped_us, stopped_us, max_stopped_us, LONGER_CHAOS);
-    let edit = match act {
-        Some(act) => StoreEdit::Act(act),
-        None => StoreEdit::Rewrite(*dice.pick(kind.rewrites).expect("the kind has a rewrite"), record),
-    };
+    let act = act.unwrap_or_else(|| StoreAct::Rewrite {
+        of: record,
+        rewrite: *dice.pick(kind.rewrites).expect("the kind has a rewrite"),
+    });
     // A lowered budget stays in force for ten times the downtime.
-    let until_us = edit.has_duration().then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
-    let fault = ParsedFault::Store { node: record.holder(), edit, stopped_us };
+    let until_us = act.has_duration().then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
+    let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
     draft.fault(When::Time { us: at_us }, until_us, fault.into());
 
     let resume_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;

@@ -3,7 +3,6 @@
 use crate::ledger::spans::{Attack, Lifetime};
 use crate::metrics;
 use crate::plan::Entry;
-use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::{Act, MailAct};
 
 pub(crate) use crate::ledger::causes::RECONNECT;
@@ -19,12 +18,10 @@ pub(crate) const MAIL_TAKING: Attack = Attack::new(metrics::MAIL_TAKING, Lifetim
 
 /// The kind under which the costs of an action are counted.
 pub(super) fn kind_of(act: &Entry) -> Option<&'static str> {
-    if let Ok(Some(_)) = HostileBurst::read(act) {
-        return Some(HOSTILE_PEER.kind);
-    }
     let attack = match act.read_cached().ok()? {
         Act::Replay(_) => Attack::REPLAY,
         Act::Flood(_) => FLOOD,
+        Act::Hostile(_) => HOSTILE_PEER,
         Act::Reconnect { .. } => RECONNECT,
         Act::Signalling { .. } => SIGNAL_FLOOD,
         Act::PutBack { .. } => Attack::RESTORED_BACKUP,

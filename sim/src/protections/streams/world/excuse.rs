@@ -66,7 +66,7 @@ fn of_refusal(world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reaso
         }
         StreamCapacityExceeded => (is_table_full(world, retry), Reason::Full),
         QuotaTableCapacityExhausted => (retry.has_rival(world), Reason::Full),
-        StorageUnavailable => (plan.nodes_without_store.contains(&node), Reason::Settings),
+        StorageUnavailable => (plan.config.options.nodes_without_store.contains(&node), Reason::Settings),
         ByteRateExhausted => {
             let is_delegated = is_enveloped
                 && config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);

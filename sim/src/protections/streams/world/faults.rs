@@ -10,12 +10,11 @@ use super::prelude::*;
 use super::store_editor::StoreEditor;
 use crate::ledger::causes::Queue;
 use crate::plan::Death;
-use crate::protections::streams::workload::fault::{ParsedFault, StoreEdit};
-use crate::protections::streams::{RecordOf, StoreAct};
+use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
 use crate::units::FaultId;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{record_name, record_path};
-use groundhog_engine::streams::record::storage_key;
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::store::name::{record_name, record_path};
+use groundhog_engine::internal::streams::record::storage_key;
 
 impl StreamsWorld<'_> {
     /// Starts a streams-specific fault. Tampering with a store first stops the node for `stopped_us`, unless
@@ -24,10 +23,10 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         let fault = &plan.faults[index];
         self.record(&Event::FaultBegan { fault: fault.id });
-        let (node, edit, stopped_us) = match &plan.parsed_faults[&fault.id] {
-            ParsedFault::Shutdown(shutdown) => return self.begin_shutdown(index, shutdown.node),
-            ParsedFault::Store { node, edit, stopped_us } => (*node, edit, *stopped_us),
-            ParsedFault::StallHandler { node, class } => {
+        let (node, act, stopped_us) = match &plan.own_faults[&fault.id] {
+            OwnFault::Shutdown { node, .. } => return self.begin_shutdown(index, *node),
+            OwnFault::Store { node, act, stopped_us } => (*node, act, *stopped_us),
+            OwnFault::StallHandler { node, class } => {
                 self.node_state(*node).handler_stalls[class.index()] += 1;
                 let handler = Queue::Handler(*node, (*class).into());
                 self.record_cause(fault.id, |causes, by| causes.hold_to_end(handler, by));
@@ -36,7 +35,7 @@ impl StreamsWorld<'_> {
         };
         // A lowered budget lasts until the world ends the fault. Any other act ends when the node that it
         // stopped boots again, or immediately if it stopped none.
-        let has_planned_end = edit.has_duration();
+        let has_planned_end = act.has_duration();
         let stops_node = stopped_us > 0 && self.is_up(node);
         if stops_node {
             if !has_planned_end {
@@ -44,7 +43,7 @@ impl StreamsWorld<'_> {
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        self.tamper_with_store(node, fault.id, edit);
+        self.tamper_with_store(node, fault.id, act);
         if !stops_node && !has_planned_end {
             self.end_fault(index);
         }
@@ -62,8 +61,8 @@ impl StreamsWorld<'_> {
 
     pub(super) fn end_own_fault(&mut self, index: usize) {
         let plan = Arc::clone(&self.streams().plan);
-        match &plan.parsed_faults[&plan.faults[index].id] {
-            ParsedFault::Store { node, edit: StoreEdit::Act(StoreAct::LowerBudget { .. }), .. } => {
+        match &plan.own_faults[&plan.faults[index].id] {
+            OwnFault::Store { node, act: StoreAct::LowerBudget { .. }, .. } => {
                 // A second runtime inherits the lowered budget when it starts, so restore its budget too.
                 for runtime in plan.nodes.iter().map(|planned| planned.id) {
                     if runtime == *node || self.streams().account_owners.of(runtime) == *node {
@@ -71,10 +70,10 @@ impl StreamsWorld<'_> {
                     }
                 }
             }
-            ParsedFault::Shutdown(shutdown) => self.end_shutdown(index, shutdown.node),
+            OwnFault::Shutdown { node, .. } => self.end_shutdown(index, *node),
             // The fault has ended, so `None` keeps the next boot from ending it again.
-            ParsedFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
-            ParsedFault::StallHandler { node, class } => {
+            OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
+            OwnFault::StallHandler { node, class } => {
                 let active_stalls = &mut self.node_state(*node).handler_stalls[class.index()];
                 *active_stalls -= 1;
                 if *active_stalls == 0 {
@@ -123,8 +122,8 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Performs `edit` on the node's store, and records its effects as those of `fault`.
-    fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, edit: &StoreEdit) {
+    /// Performs `act` on the node's store, and records its effects as those of `fault`.
+    fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, act: &StoreAct) {
         let budget_bytes = self.streams().plan.config.store_budget_bytes;
         let root = super::node::store_root();
         let network_id = NetworkId(self.streams().plan.config.network_id);
@@ -134,10 +133,9 @@ impl StreamsWorld<'_> {
             let stream = StreamKey { network_id, origin, destination, class: record.class };
             record_name(&storage_key(record.table, &stream))
         };
-        let names: Vec<RecordName> = edit.records().iter().map(name_of).collect();
+        let names: Vec<RecordName> = act.records().iter().map(name_of).collect();
         // A rename needs no record at its destination.
-        let needed =
-            if let StoreEdit::Act(StoreAct::Rename { .. }) = edit { &names[..1] } else { &names[..] };
+        let needed = if let StoreAct::Rename { .. } = act { &names[..1] } else { &names[..] };
         if needed.iter().any(|name| self.disk(node).visible(&record_path(&root, *name)).is_none()) {
             self.faults.ineffective.faults.insert(fault);
         }
@@ -146,12 +144,12 @@ impl StreamsWorld<'_> {
             // a boot.
             self.disk_mut(node).prepare_boot();
         }
-        if let StoreEdit::Act(StoreAct::LowerBudget { to_bytes }) = edit {
+        if let StoreAct::LowerBudget { to_bytes } = act {
             self.node_state(node).lowered_budget_bytes = Some(*to_bytes);
             self.record_cause(fault, |causes, by| causes.add_damage(node, None, by));
         }
         self.tamper_with_disk(node, Some(fault), |disk| {
-            StoreEditor { disk, root, budget_bytes }.perform(edit, &names);
+            StoreEditor { disk, root, budget_bytes }.perform(act, &names);
         });
     }
 }

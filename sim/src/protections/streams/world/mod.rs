@@ -67,8 +67,9 @@ mod prelude {
     pub(super) use bytes::Bytes;
     pub(super) use groundhog_engine::bugs::{Bug, Bugs};
     pub(super) use groundhog_engine::identity::Did;
+    pub(super) use groundhog_engine::identity::NetworkId;
     pub(super) use groundhog_engine::identity::delegation::{Delegation, Signer};
-    pub(super) use groundhog_engine::streams::key::{Class, NetworkId, StreamKey};
+    pub(super) use groundhog_engine::streams::key::{Class, StreamKey};
     pub(super) use groundhog_engine::streams::payload::Payload;
     pub(super) use std::sync::Arc;
     pub(super) use std::task::{Poll, Waker};

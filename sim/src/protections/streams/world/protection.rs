@@ -15,15 +15,12 @@ use crate::plan::{
     Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Resource, Scenario,
 };
 use crate::protection::{Limit, Protection, Setup, Vocabulary};
-use crate::protections::streams::config::double_lane_window;
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
-use crate::protections::streams::workload::fault::ParsedFault;
-use crate::protections::streams::workload::hostile::HostileBurst;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
-    Act, Own, Plan as StreamsPlan, Streams, VOCABULARY, config, coverage, cycles, limits,
+    Act, Config, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, coverage, cycles, limits,
 };
 use crate::words::time;
 use crate::world::Node;
@@ -84,10 +81,7 @@ impl Protection for Streams {
         StreamsPlan::of(&Arc::new(plan.clone()))?.check()
     }
 
-    fn told(&self, node: NodeId, act: &Entry) -> String {
-        if let Ok(Some(burst)) = HostileBurst::read(act) {
-            return burst.describe(node);
-        }
+    fn describe_action(&self, node: NodeId, act: &Entry) -> String {
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.describe(node))
     }
 
@@ -97,7 +91,7 @@ impl Protection for Streams {
 
     fn double(&self, resource: Resource, plan: &mut GeneralPlan) {
         match resource {
-            Resource::LaneWindow => double_lane_window(plan),
+            Resource::LaneWindow => plan.config.change(Config::double_lane_window),
             Resource::Link if let Ok(Own { ring: Some(mut ring) }) = plan.own.read() => {
                 let (low, high) = ring.links.bandwidth_bytes_per_s;
                 if high > 0 {
@@ -110,9 +104,9 @@ impl Protection for Streams {
     }
 
     /// Describes a streams-specific fault, whose content is `own`, for reports.
-    fn told_fault(&self, plan: &GeneralPlan, fault: &Fault, own: &Entry) -> FaultDescription {
+    fn describe_fault(&self, plan: &GeneralPlan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
-        ParsedFault::read(own).expect("the plan was checked").describe(&until)
+        own.read_validated::<OwnFault>().describe(&until)
     }
 
     /// The link that a ring creates on demand between two nodes.
@@ -156,14 +150,7 @@ impl Protection for Streams {
 
     /// Creates the collector of a run's throughput metrics.
     fn instrument(&self, plan: &GeneralPlan) -> Option<Box<dyn Instrument>> {
-        let limits = plan.config.read().ok()?;
-        let tuning = config::read_tuning(plan).ok()?;
-        Some(Box::new(StreamsInstrument::new(limits, tuning)))
-    }
-
-    /// Whether streams itself parses this action's `options`. It does for a hostile burst.
-    fn reads_options(&self, act: &Entry) -> bool {
-        !matches!(HostileBurst::read(act), Ok(None))
+        Some(Box::new(StreamsInstrument::new(plan.config.read().ok()?)))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {

@@ -82,7 +82,7 @@ impl StreamsWorld<'_> {
             generation,
             outbound: CheckedOutbound::new(
                 config,
-                plan.tuning.lane_window.get(),
+                plan.config.options.lane_window.get(),
                 audit.auditor(Component::Scheduler, node),
             ),
             queued_messages: Default::default(),
@@ -213,7 +213,10 @@ impl StreamsWorld<'_> {
 
     /// Whether queued frames find the send buffer full. If so, the sender tries again once it has room.
     fn waits_for_buffer(&mut self, direction: Direction) -> bool {
-        let Some(buffer_bytes) = self.streams().plan.send_buffer_bytes else { return false };
+        let Some(buffer_bytes) = std::num::NonZero::new(self.streams().plan.config.options.send_buffer_bytes)
+        else {
+            return false;
+        };
         let Some(sending) = self.streams().sending.get(&direction) else { return false };
         if sending.queued_messages.iter().all(VecDeque::is_empty) {
             return false;

@@ -1,14 +1,15 @@
 //! Changes a store's files as an operator or another program would. Every change is durable at once.
 
 use crate::protections::streams::StoreAct;
-use crate::protections::streams::workload::fault::StoreEdit;
 use crate::world::disk::Disk;
 use bytes::Bytes;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
-use groundhog_engine::host::observe::{BatchNumber, RecordName};
-use groundhog_engine::store::name::{is_note, marker_path, record_name, record_path};
-use groundhog_engine::store::{Record, frame};
-use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
+use groundhog_engine::host::observe::BatchNumber;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::{is_note, marker_path, record_name, record_path};
+use groundhog_engine::internal::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
+use groundhog_engine::store::Record;
 
 /// Converts a record's value to the older format, which ends before the charge: the introducer that the
 /// stream is charged to. The result is the longest prefix that the engine recognises as that format.
@@ -27,23 +28,20 @@ pub(super) struct StoreEditor<'a> {
 }
 
 impl StoreEditor<'_> {
-    /// Performs `edit`. `names` identifies the records that it affects: none, one, or two for a rename or a
+    /// Performs `act`. `names` identifies the records that it affects: none, one, or two for a rename or a
     /// swap.
-    pub fn perform(&mut self, edit: &StoreEdit, names: &[RecordName]) {
+    pub fn perform(&mut self, act: &StoreAct, names: &[RecordName]) {
         let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&self.root, *name)).collect();
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
-        let act = match edit {
-            StoreEdit::Act(act) => act,
-            StoreEdit::RemoveNote => {
+        match act {
+            StoreAct::RemoveNote => {
                 let names = self.disk.visible_names(&self.root).map(|(path, _)| path.clone());
                 let notes: Vec<DiskPath> = names.filter(|path| is_note(path.name())).collect();
-                return notes.iter().for_each(|note| self.disk.remove_durably(note));
+                notes.iter().for_each(|note| self.disk.remove_durably(note));
             }
-            StoreEdit::Rewrite(rewrite, _) => {
-                return self.rewrite(&paths[0], |old| rewrite.apply(old), |file| rewrite.edit_header(file));
+            StoreAct::Rewrite { rewrite, .. } => {
+                self.rewrite(&paths[0], |old| rewrite.apply(old), |file| rewrite.edit_header(file));
             }
-        };
-        match act {
             // Skip these acts if the record has no marker: the engine could not detect its loss. Only
             // `StoreAct::Clear` is meant to remove a record without a trace.
             StoreAct::RemoveRecord { .. } | StoreAct::Rename { .. } | StoreAct::UpperCase { .. }

@@ -12,7 +12,8 @@ use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
 use crate::metrics::Site;
 use crate::protections::streams::event::transaction::Transaction;
-use crate::protections::streams::{Act, Flood, MailAct, ParsedAct};
+use crate::protections::streams::workload::hostile::HostileBurst;
+use crate::protections::streams::{Act, Flood, MailAct};
 use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
@@ -60,6 +61,7 @@ impl Repetitions {
         match *act {
             Act::Send(Burst { count, every_us, .. })
             | Act::Flood(Flood { count, every_us, .. })
+            | Act::Hostile(HostileBurst { count, every_us, .. })
             | Act::Signalling { count, every_us, .. }
             | Act::Mail(MailAct::Flood { mails: count, every_us }) => Some(Self { count, every_us }),
             _ => None,
@@ -73,14 +75,7 @@ impl StreamsWorld<'_> {
         let plan = Arc::clone(&self.streams().plan);
         let action = &plan.actions[index as usize];
         let node = action.node;
-        let act = match plan.parsed_act(action) {
-            ParsedAct::Plain(act) => act,
-            ParsedAct::Hostile(burst) => {
-                self.schedule_repetition(index, ordinal, burst.count, burst.every_us);
-                self.count_attack(attacks::HOSTILE_PEER, Site::Node(burst.to));
-                return self.run_hostile_action(action, ordinal, burst);
-            }
-        };
+        let act = &action.act;
         if let Some(Repetitions { count, every_us }) = Repetitions::of_act(act) {
             self.schedule_repetition(index, ordinal, count, every_us);
         }
@@ -92,6 +87,10 @@ impl StreamsWorld<'_> {
             Act::Leave { hand_off } => self.leave(node, *hand_off),
             Act::Replay(replay) => self.run_replay_action(action, replay),
             Act::Flood(flood) => self.send_flood_transaction(action, ordinal, flood),
+            Act::Hostile(burst) => {
+                self.count_attack(attacks::HOSTILE_PEER, Site::Node(burst.to));
+                self.run_hostile_action(action, ordinal, burst);
+            }
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             // The first repetition closes the connection, and the second opens it again.
             Act::Reconnect { peer, after_us } if ordinal == 0 => {

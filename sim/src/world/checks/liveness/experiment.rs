@@ -1,9 +1,9 @@
 //! Tests the reasons of nodes whose state is hidden. A fault is an excuse only if the node serves without it.
 
 use super::{Excused, Reason};
-use crate::compat::metrics::REFUTED_EXCUSES;
 use crate::figures::{Figure, Shape};
 use crate::invariants::of_world::{DELIVERS, READY};
+use crate::metrics::stored::REFUTED_EXCUSES;
 use crate::metrics::{FULL_DISK, plan_without};
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{DiskFault, FaultKind, Plan};

@@ -91,7 +91,7 @@ impl Liveness {
         if plan.protection.vocabulary().invariants.contains(&DELIVERS) {
             applicable.push(DELIVERS);
         }
-        if plan.ending().checks_rest {
+        if plan.ending.checks_rest {
             applicable.push(REST);
             liveness.rest = Some(rest::Rest::default());
         }

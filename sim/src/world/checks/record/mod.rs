@@ -138,7 +138,7 @@ impl World {
 
     /// Gives a node that is down a copy of another node's durable data. Damaged content is copied too, but
     /// bad sectors are readable in the copy.
-    pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
+    pub(crate) fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
         *self.disk_mut(to) = self.disk(from).clone();
         // The copy inherits the logged effects too. An invalid value that a fault wrote can still be in the
         // data, even if the file that first held it has been replaced.

@@ -9,9 +9,11 @@ use crate::sorted::{SharedSort, SortedMap};
 use crate::units::Life;
 use crate::world::disk::{Disk, Request, without_large_content};
 use crate::world::nodes::{NodeState, Status};
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, with_record_path};
+use groundhog_engine::internal::store::name::{
+    FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, with_record_path,
+};
 
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]

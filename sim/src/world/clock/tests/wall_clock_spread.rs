@@ -22,7 +22,7 @@ fn node(id: u16, clock: ClockPlan) -> NodePlan {
 }
 
 fn clock_fault(id: u32, at: When, until_us: Option<u64>, node: u16, fault: ClockFault) -> Fault {
-    Fault { id: FaultId(id), at, until_us, kind: FaultKind::Clock { node: NodeId(node), fault } }
+    Fault::new(FaultId(id), at, FaultKind::Clock { node: NodeId(node), fault }, until_us)
 }
 
 fn timed_fault(id: u32, us: u64, until_us: Option<u64>, fault: ClockFault) -> Fault {
@@ -83,7 +83,7 @@ fn behind_at_boot_counts_only_if_a_power_failure_reboots_the_machine() {
     assert_spread_ms(offset(50), std::slice::from_ref(&behind), 50);
     let power =
         FaultKind::Crash { node: NodeId(FAULTY_NODE), death: Death::Power, down_us: 1, survivors: None };
-    let crash = Fault { id: FaultId(2), at: UNTIMED, until_us: None, kind: power };
+    let crash = Fault::new(FaultId(2), UNTIMED, power, None);
     // The clock is now between 50 ms ahead and 850 ms behind.
     assert_spread_ms(offset(50), &[behind, crash], 900);
 }

@@ -86,11 +86,10 @@ fn nothing_is_pending_after_a_power_failure() {
     }
 }
 
-/// This is the behaviour of a new disk. With the crash rule `page_prefixes`, the write would leave a prefix
-/// of whole pages instead.
 #[test]
-fn an_interrupted_write_leaves_any_subset_of_its_sectors() {
+fn in_an_old_plan_an_interrupted_write_leaves_any_subset_of_its_sectors() {
     let mut disk = new_disk(DiskProfile::Strict);
+    disk.legacy.torn_pages = true;
     let file = disk.create_durable("d/a", record(FIRST_GEN, 3 * SECTOR_BYTES));
     let write = DiskRequest::Write { file, offset: 0, bytes: record(SECOND_GEN, 3 * SECTOR_BYTES) };
     disk.apply_partly(&write, &mut |choice| matches!(choice, Choice::Sector { sector: 1, .. }));

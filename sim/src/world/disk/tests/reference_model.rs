@@ -3,9 +3,8 @@
 //! It keeps a list of unflushed changes, and a power failure applies a subset of them in order to the durable
 //! state. The model tries every subset that the profile allows.
 //!
-//! On `strict`, a flush covers only its own file or directory. On `ordered`, every flush also commits a
-//! journal of all name changes. That includes the flush of an unchanged file, because the model describes a
-//! plan without the crash rule `fsync_needs_change`.
+//! On `strict`, a flush covers only its own file or directory. On `ordered`, the flush of a directory
+//! or of a file with unflushed changes also commits a journal of all name changes.
 
 use super::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,6 +60,15 @@ struct PendingChange {
 }
 
 impl PendingChange {
+    fn inode(&self) -> u64 {
+        let (Change::Create { inode, .. }
+        | Change::Remove { inode, .. }
+        | Change::Rename { inode, .. }
+        | Change::Size { inode, .. }
+        | Change::Sector { inode, .. }) = self.change;
+        inode
+    }
+
     /// The directory whose names it changes, or `None` if it changes a file's content.
     fn directory(&self) -> Option<u64> {
         match &self.change {
@@ -265,8 +273,9 @@ impl Reference {
 
     pub(super) fn flush(&mut self, inode: u64) {
         self.last_operation_number += 1;
+        let has_changed = self.unflushed.iter().any(|pending| pending.inode() == inode);
         self.make_durable(|pending| pending.file() == Some(inode));
-        if self.profile == DiskProfile::Ordered {
+        if self.profile == DiskProfile::Ordered && has_changed {
             self.commit_journal();
         }
     }

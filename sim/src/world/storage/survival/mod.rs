@@ -42,7 +42,7 @@ pub(in crate::world) struct Survival {
 impl Survival {
     /// For a crash that no fault caused.
     pub fn without_fault(plan: &Plan, node: NodeId, life: Life) -> Self {
-        let sector_versions = plan.crash_model().sector_versions;
+        let sector_versions = !plan.crashes.legacy.independent_writes;
         Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, decided: 0 }
     }
 

@@ -8,7 +8,7 @@ use crate::error::Result;
 use futures_util::FutureExt;
 use groundhog_engine::streams::Admitting;
 use groundhog_engine::streams::verify::Verified;
-use groundhog_reports::{LADDER, percentile};
+use groundhog_sim::internal::latency::{LADDER, percentile};
 use hdrhistogram::Histogram;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

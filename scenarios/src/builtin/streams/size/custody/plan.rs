@@ -7,10 +7,12 @@
 //! The node fetches its mail from the carriers in a periodic drain pass. A message becomes mail only if its
 //! destination is down, so the plan crashes the node whenever another node sends it one.
 
-use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::plan::{Action, Crypto, Death, Fault, FaultKind, Plan, When};
-use groundhog_sim::protections::streams::{Act, Burst, Config, MailAct, MailPlan, benchmark_plans};
+use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
+use groundhog_sim::internal::plan::{Death, Fault, FaultKind, When};
+use groundhog_sim::internal::protections::streams::{Act, Burst, Config, MailAct, MailPlan};
+use groundhog_sim::plan::{Action, Crypto, Plan};
+use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 
 /// The node whose custody is measured, and the nodes that take turns to send it mail.
@@ -42,7 +44,11 @@ const DAY_US: u64 = 86_400_000_000;
 /// The plan in which `lost` mails are lost. It has no other traffic or faults, and all clocks are accurate.
 pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     // Start from a benchmark's plan. Its load is removed below.
-    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(
+        groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
+        1,
+        Crypto::KeyedHash,
+    );
     "size custody".clone_into(&mut plan.scenario);
     plan.seed = seed;
     plan.schedule_seed = seed;
@@ -120,7 +126,7 @@ fn add_action(plan: &mut Plan, at_us: u64, node: NodeId, act: Act) {
 fn add_crash(plan: &mut Plan, at_us: u64, down_us: u64) {
     let id = FaultId(plan.faults.len() as u32);
     let kind = FaultKind::Crash { node: NODE, death: Death::Process, down_us, survivors: None };
-    plan.faults.push(Fault { id, at: When::Time { us: at_us }, until_us: None, kind });
+    plan.faults.push(Fault::new(id, When::Time { us: at_us }, kind, None));
 }
 
 #[cfg(test)]

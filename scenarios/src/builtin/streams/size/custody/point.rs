@@ -3,12 +3,12 @@
 
 use super::plan::{DRAIN_INTERVAL_US, SIGNED_US, lost_mail_plan};
 use crate::builtin::streams::size::ramp::load_failure;
-use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
-use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
+use groundhog_engine::internal::streams::record::CUSTODY_MAX_ENTRIES;
+use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
 use groundhog_reports::Failure;
+use groundhog_sim::internal::protections::streams::Config;
+use groundhog_sim::internal::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::protections::streams::Config;
-use groundhog_sim::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use serde::Serialize;
 

@@ -26,7 +26,7 @@ use crate::world::network::REPLAYED;
 use decision::Signed;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::store::name::record_name;
 use receiver::{Receiver, Verdict};
 use rustc_hash::FxHashMap;
 

@@ -4,8 +4,9 @@ use super::Mismatch;
 use super::tables::{Summary, Tables};
 use crate::protections::guard::invariants::BATCH_LIMIT;
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
-use groundhog_engine::guard::events::Decision;
-use groundhog_engine::host::observe::{BatchNumber, NO_STATE_DIGEST, RecordName};
+use groundhog_engine::RecordName;
+use groundhog_engine::host::observe::{BatchNumber, NO_STATE_DIGEST};
+use groundhog_engine::internal::guard::events::Decision;
 
 /// The result that a transition must return to its caller.
 #[derive(Clone, Copy)]
@@ -218,7 +219,7 @@ impl Commits {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_engine::store::name::record_name;
+    use groundhog_engine::internal::store::name::record_name;
 
     #[test]
     fn a_result_lists_each_record_once_and_no_removal() {

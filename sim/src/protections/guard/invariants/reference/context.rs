@@ -9,7 +9,7 @@ use crate::protections::guard::calls::{Call, Step};
 use crate::protections::guard::invariants::records::GuardRecord;
 use crate::units::{NodeId, SimTime};
 use crate::world::liveness::stored_state_subject;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::RecordName;
 
 /// The inputs of one node at the time of an event.
 pub(super) struct Context<'a> {

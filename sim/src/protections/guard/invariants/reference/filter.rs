@@ -4,7 +4,7 @@
 //! The guard may use any hash function, so the model takes that from the engine, and checks that it spreads well.
 
 use crate::sorted::SortedSet;
-use groundhog_engine::guard::recent::bit_indexes;
+use groundhog_engine::internal::guard::recent::bit_indexes;
 use groundhog_engine::units::Sequence;
 
 /// A sequence sets 7.7 new bits on average until a filter of the documented size is full, and more in an emptier one.

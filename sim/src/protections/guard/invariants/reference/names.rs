@@ -5,10 +5,10 @@
 
 use crate::accounts::Account;
 use crate::protections::guard::format::{LEASE_KEY, canonical_key, storage_keys};
-use groundhog_engine::guard::events::GuardEvent;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::RecordName;
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::internal::guard::events::GuardEvent;
+use groundhog_engine::internal::store::name::record_name;
 use rustc_hash::FxHashMap;
 
 #[derive(Clone, Copy)]

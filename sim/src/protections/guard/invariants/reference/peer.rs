@@ -6,8 +6,8 @@
 use super::filter;
 use crate::protections::guard::invariants::history::FILTER_CAPACITY;
 use crate::protections::guard::limits::GuardLimits;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::{Regime, Shown};
-use groundhog_engine::host::observe::RecordName;
 
 /// What the specification requires for an authentic, fresh message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use crate::accounts::Account;
 use crate::protections::guard::calls::{Call, Provenance};
 use groundhog_engine::guard::Refused;
 use groundhog_engine::guard::conduct::Violation;
-use groundhog_engine::guard::events::Decision;
 use groundhog_engine::identity::Did;
+use groundhog_engine::internal::guard::events::Decision;
 
 /// The true reasons for refusing a message before the peer table is consulted. The guard may report any of them.
 pub(super) fn early_refusals(

@@ -10,8 +10,9 @@ use super::{Context, Mismatch, expect_equal};
 use crate::invariants::RecordImage;
 use crate::protections::guard::format;
 use crate::sorted::SortedMap;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::{IssueError, Issued};
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
+use groundhog_engine::internal::host::observe::CommitEvent;
 use std::ops::RangeInclusive;
 
 /// The result of a call to issue sequences, with the id of its error.

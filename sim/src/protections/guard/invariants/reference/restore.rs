@@ -11,9 +11,9 @@ use crate::invariants::{LoadedRecord, RecordImage};
 use crate::protections::guard::format;
 use crate::protections::guard::limits::GuardLimits;
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::guard::events::Hold;
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::internal::guard::events::Hold;
 
 const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 

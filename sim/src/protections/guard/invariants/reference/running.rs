@@ -14,11 +14,12 @@ use super::{Context, Mismatch, expect_equal};
 use crate::protections::guard::calls::{Call, Step, Verdict};
 use crate::sorted::SharedSort;
 use crate::units::Life;
-use groundhog_engine::guard::events::{Decision, GuardEvent};
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::window::Place;
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_engine::identity::Did;
+use groundhog_engine::internal::guard::events::{Decision, GuardEvent};
+use groundhog_engine::internal::host::observe::CommitEvent;
 
 /// The model of a guard that has opened its store.
 pub(super) struct RunningGuard {

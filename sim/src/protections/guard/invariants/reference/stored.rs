@@ -9,9 +9,9 @@ use crate::invariants::{FileId, RecordImage};
 use crate::program::prelude::*;
 use crate::protections::guard::format::{decode, peer_integers, regime_tag};
 use crate::words::plain;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::Watermark;
-use groundhog_engine::store::name::record_name;
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::store::Watermark;
+use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::units::WallMs;
 
 /// What the latest batch must leave on the disk.

@@ -7,8 +7,8 @@
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
 use crate::sorted::{SharedSort, SortedMap};
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::{Regime, Shown};
-use groundhog_engine::host::observe::RecordName;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 

@@ -4,12 +4,14 @@ use crate::invariants::{
     Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
 use crate::units::{Life, NodeId, SimTime};
-use groundhog_engine::guard::record::{SEMANTICS, encode, encode_own};
+use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::{BatchNumber, RecordName};
-use groundhog_engine::store::name::record_name;
-use groundhog_engine::store::{Record, frame};
+use groundhog_engine::host::observe::BatchNumber;
+use groundhog_engine::internal::guard::record::{SEMANTICS, encode, encode_own};
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::record_name;
+use groundhog_engine::store::Record;
 use groundhog_engine::units::{Sequence, WallMs};
 use std::any::Any;
 
@@ -60,7 +62,7 @@ impl View for FakeDisks {
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
     fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {
         // A node's own record holds its lease. Every other record belongs to a peer.
-        let is_own = record == record_name(groundhog_engine::guard::record::OWN_KEY);
+        let is_own = record == record_name(groundhog_engine::internal::guard::record::OWN_KEY);
         let value = match is_own {
             true => encode_own(SEMANTICS, COVERED),
             false => encode(SEMANTICS, Regime::Unproven, Sequence(COVERED), WallMs(0)),
@@ -79,7 +81,7 @@ impl View for FakeDisks {
     fn store_use(&self, _: NodeId) -> StoreUse {
         StoreUse::default()
     }
-    fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
+    fn published_state(&self, _: NodeId) -> Option<Box<dyn Any>> {
         None
     }
 }

@@ -76,6 +76,8 @@ pub fn plan() -> Plan {
         disk: vec![(DiskProfile::Strict, 1)],
         draws: [("load.replays", Draw::Fixed(0))].into(),
         seeds_per_thousand: 1_000,
+        script: Default::default(),
+        log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };

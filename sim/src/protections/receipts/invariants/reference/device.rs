@@ -10,15 +10,13 @@ use super::{
     UNBOUND_DROPPED,
 };
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{AnswerKey, Call, CopyTag, WriteResult};
+use crate::protections::receipts::calls::{AnswerKey, Call, CopyTag, FailureCounts, WriteResult};
 use crate::protections::receipts::recent::RecentAttempts;
 use crate::units::NodeId;
 use crate::words::plain;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::{
-    Attempt, Counters, Dropped, Handled, Kind, Message, MessageId, Received, Sender,
-};
+use groundhog_engine::receipts::{Attempt, Dropped, Handled, Kind, Message, MessageId, Received, Sender};
 use std::time::Duration;
 
 /// The model of one engine during one boot.
@@ -32,7 +30,7 @@ pub struct DeviceModel {
     /// The peer and message of the latest `Call::OpeningArrived`. The engine makes that call while it
     /// receives the notice's frame, so the model sees it before the `Call::Receive` that it belongs to.
     notice: Option<(Did, MessageId)>,
-    pub expected_counters: Counters,
+    pub expected_counters: FailureCounts,
     /// After the first difference, the model no longer describes the device.
     pub has_diverged: bool,
 }
@@ -132,7 +130,12 @@ impl DeviceModel {
     }
 
     /// Checks that no work is overdue, and compares the engine's failure counters with the expected ones.
-    pub fn check_progress(&self, config: &Config, counters: Counters, now: Duration) -> Result<(), String> {
+    pub fn check_progress(
+        &self,
+        config: &Config,
+        counters: FailureCounts,
+        now: Duration,
+    ) -> Result<(), String> {
         self.sends.check_progress(now)?;
         self.answers.check_overdue(now)?;
         self.handlers.check_progress(config, now)?;

@@ -15,8 +15,7 @@ use super::{
 use crate::protections::receipts::calls::CopyTag;
 use crate::sorted::SortedMap;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
-use groundhog_engine::receipts::{Attempt, Handled, Message};
+use groundhog_engine::receipts::{Attempt, GaveUp, Handled, Message};
 use std::time::Duration;
 
 /// The specified interval between the handler calls for a deferred message.

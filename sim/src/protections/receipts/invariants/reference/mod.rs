@@ -15,11 +15,10 @@ mod tests;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{Instance, ObservedCall};
+use crate::protections::receipts::calls::{FailureCounts, Instance, ObservedCall};
 use crate::protections::receipts::edge_calls::CheckedCase;
 use crate::sorted::SortedMap;
 use device::DeviceModel;
-use groundhog_engine::receipts::Counters;
 use std::any::Any;
 use std::time::Duration;
 
@@ -120,9 +119,9 @@ impl Judge for MatchesModel {
 }
 
 /// The counters of a node's workload engine, or `None` if the node is not running.
-fn published_counters(node: NodeId, found: &Found<'_>) -> Option<Counters> {
+fn published_counters(node: NodeId, found: &Found<'_>) -> Option<FailureCounts> {
     let state = found.view.published_state(node)?;
-    let counters = state.downcast::<Counters>().ok()?;
+    let counters = state.downcast::<FailureCounts>().ok()?;
     Some(*counters)
 }
 

@@ -14,9 +14,8 @@ use crate::protections::receipts::calls::{OWN_CONNECTION, SendResult, WriteResul
 use crate::sorted::SortedMap;
 use crate::words::plain;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::waits::NoPlace as WaitRefusal;
 use groundhog_engine::receipts::{
-    Attempt, Dropped as DroppedFrame, Kind, Message, MessageId, Received, Sender,
+    Attempt, Dropped as DroppedFrame, Kind, Message, MessageId, NoPlace as WaitRefusal, Received, Sender,
 };
 use std::fmt;
 use std::time::Duration;

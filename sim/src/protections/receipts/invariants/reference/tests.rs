@@ -8,14 +8,12 @@
 
 use super::device::DeviceModel;
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{Call, CopyTag, SendResult, WriteResult};
+use crate::protections::receipts::calls::{Call, CopyTag, FailureCounts, SendResult, WriteResult};
 use crate::units::NodeId;
 use groundhog_engine::identity::Did;
-use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
-use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{
-    Attempt, Counters, Dropped, Handled, Kind, Message, MessageId, Received, Sender,
+    Attempt, Dropped, GaveUp, Handled, Kind, Message, MessageId, NoPlace, Received, Sender,
 };
 use std::time::Duration;
 
@@ -219,10 +217,10 @@ fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
     let passes = |call, counters| {
         model_after(&[(0, call)]).check_progress(&config(), counters, Duration::from_secs(6)).is_ok()
     };
-    assert!(passes(Call::AuditFailed, Counters { audits_lost: 1, ..Counters::default() }));
+    assert!(passes(Call::AuditFailed, FailureCounts { audits_lost: 1, ..FailureCounts::default() }));
     // These leave an uncounted failure, a send that was never written, and a message without a receipt.
     for call in [Call::AuditFailed, send(1), arrive(1, RECORDED)] {
-        assert!(!passes(call, Counters::default()));
+        assert!(!passes(call, FailureCounts::default()));
     }
 }
 

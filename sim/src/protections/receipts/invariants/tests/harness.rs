@@ -6,17 +6,16 @@ use crate::ledger::diskless_view::DisklessView;
 use crate::outcome::Violation;
 use crate::plan::Death;
 use crate::program::prelude::*;
-use crate::protections::receipts::calls::SendBegan;
+use crate::protections::receipts::calls::{FailureCounts, SendBegan};
 use crate::units::{ActionId, FrameNumber, Lane};
-use groundhog_engine::receipts::Counters;
 
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
 const BOOT: Life = Life(0);
 
 /// A view in which every node's counters report this number of abandoned messages.
-pub(super) fn given_up(given_up: u64) -> DisklessView<Counters> {
-    DisklessView { state: Counters { given_up, ..Counters::default() } }
+pub(super) fn given_up(given_up: u64) -> DisklessView<FailureCounts> {
+    DisklessView { state: FailureCounts { given_up, ..FailureCounts::default() } }
 }
 
 /// A time in milliseconds, and the event at that time.

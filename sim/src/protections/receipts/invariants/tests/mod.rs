@@ -13,7 +13,7 @@ use super::{
     SendsEnd, note,
 };
 use crate::program::judged;
-use groundhog_engine::receipts::bugs;
+use groundhog_engine::internal::receipts::bugs;
 use harness::TestEvent::{
     FaultsEnd, ReceiverCrashes, ReceiverNotes, Refuses, SendEnds, StartsHandler, StartsSend, Writes,
 };

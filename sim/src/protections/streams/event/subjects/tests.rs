@@ -5,7 +5,7 @@ use crate::plan::Action;
 use crate::protections::streams::samples::{self, TRANSACTION, message};
 use crate::units::{ActionId, Life};
 use groundhog_engine::host::observe::{Roles, Step, TransitionNumber};
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::key::Table;
 
 const NODE: NodeId = NodeId(0);

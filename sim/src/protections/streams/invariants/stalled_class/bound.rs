@@ -30,7 +30,7 @@ const SAFETY_FACTOR: u64 = 2;
 /// The longest time from sending a message to its dispatch.
 pub(super) fn max_delay_ns(plan: &Plan) -> u64 {
     let frames_per_link =
-        FRAMES_IN_FLIGHT_PER_LINK.max(Class::ALL.len() as u64 * plan.tuning.lane_window.get());
+        FRAMES_IN_FLIGHT_PER_LINK.max(Class::ALL.len() as u64 * plan.config.options.lane_window.get());
     let frames_per_node = max_links_per_node(plan) * frames_per_link;
     let frame_bytes = largest_frame_bytes(plan);
 
@@ -46,11 +46,11 @@ fn max_links_per_node(plan: &Plan) -> u64 {
 }
 
 fn largest_frame_bytes(plan: &Plan) -> u64 {
-    let bytes = plan.actions.iter().map(|action| match plan.parsed_act(action) {
-        ParsedAct::Plain(Act::Send(burst)) => u64::from(burst.bytes),
-        ParsedAct::Plain(Act::Flood(flood)) => u64::from(flood.bytes),
-        ParsedAct::Hostile(burst) => u64::from(burst.bytes),
-        ParsedAct::Plain(_) => 0,
+    let bytes = plan.actions.iter().map(|action| match &action.act {
+        Act::Send(burst) => u64::from(burst.bytes),
+        Act::Flood(flood) => u64::from(flood.bytes),
+        Act::Hostile(burst) => u64::from(burst.bytes),
+        _ => 0,
     });
     bytes.max().unwrap_or(0) + FRAME_OVERHEAD_BYTES
 }

@@ -51,7 +51,7 @@ fn plan() -> crate::plan::Plan {
     ];
     // The times in the plan do not matter, because the test records each fault's events itself.
     for (kind, id) in kinds.into_iter().zip(0..) {
-        plan.faults.push(Fault { id: FaultId(id), at: When::Time { us: 0 }, until_us: Some(1), kind });
+        plan.faults.push(Fault::new(FaultId(id), When::Time { us: 0 }, kind, Some(1)));
     }
     plan
 }

@@ -5,7 +5,7 @@
 
 use crate::protections::streams::invariants::prelude::*;
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::streams::record::CustodyEntry;
+use groundhog_engine::internal::streams::record::CustodyEntry;
 use std::collections::VecDeque;
 
 /// One stream in the receiver table.

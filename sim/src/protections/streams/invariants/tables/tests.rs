@@ -11,8 +11,8 @@ use crate::protections::streams::invariants::fake::{
     sender_record, short_lived, transaction,
 };
 use groundhog_engine::host::observe::TransitionNumber;
-use groundhog_engine::streams::TableUse;
-use groundhog_engine::streams::events::{CustodyChange, Decision};
+use groundhog_engine::internal::streams::TableUse;
+use groundhog_engine::internal::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::slots::CapacityLimit;
 
 /// What the engine decides about a new stream.

@@ -23,7 +23,7 @@ use crate::protections::streams::model::names::Names;
 use crate::protections::streams::samples::with_ledger_event;
 use crate::protections::streams::{self, Act, Burst, Config};
 use crate::units::{ActionId, Life, NodeId, SimTime};
-use groundhog_engine::host::observe::RecordName;
+use groundhog_engine::RecordName;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::units::WallMs;
 use std::collections::BTreeMap;
@@ -55,36 +55,27 @@ pub struct Ledger {
 impl Ledger {
     /// A plan without nodes, links, actions or faults. A test changes the settings that it depends on.
     pub fn plan() -> Plan {
-        Plan {
-            format: crate::plan::FORMAT,
-            groundhog: String::new(),
-            scenario: String::from("by-hand"),
-            seed: 0,
-            schedule_seed: 0,
-            bugs: Vec::new(),
-            crypto: crate::plan::Crypto::default(),
-            profile: Profile {
-                disk: crate::plan::DiskProfile::Strict,
-                disk_latency: DiskLatency {
-                    metadata_ns: 1_000,
-                    transfer_ns: 1_000,
-                    flush_ns: 100_000,
-                    flush_directory_ns: 100_000,
-                    jitter_per_mille: 0,
-                },
-                costs: Costs {
-                    signature_ns: 0,
-                    verification_ns: 0,
-                    hash_kib_ns: 0,
-                    code_kib_ns: 0,
-                    handler_ns: 0,
-                },
-                disk_capacity_bytes: 0,
-                disk_ignores_case: false,
+        let profile = Profile {
+            disk: crate::plan::DiskProfile::Strict,
+            disk_latency: DiskLatency {
+                metadata_ns: 1_000,
+                transfer_ns: 1_000,
+                flush_ns: 100_000,
+                flush_directory_ns: 100_000,
+                jitter_per_mille: 0,
             },
-            protection: crate::protections::streams::Streams.into(),
-            shows: None,
-            regression: None,
+            costs: Costs {
+                signature_ns: 0,
+                verification_ns: 0,
+                hash_kib_ns: 0,
+                code_kib_ns: 0,
+                handler_ns: 0,
+            },
+            disk_capacity_bytes: 0,
+            disk_ignores_case: false,
+        };
+        Plan {
+            crypto: crate::plan::Crypto::default(),
             config: Entry::of(&Config {
                 network_id: 1,
                 stream_capacity: 16_384,
@@ -96,16 +87,11 @@ impl Ledger {
                 slots: None,
                 links: Default::default(),
                 mail: None,
+                options: Default::default(),
             }),
-            nodes: Vec::new(),
-            links: Vec::new(),
-            actions: Vec::new(),
-            faults: Vec::new(),
             quiesce_us: 1_000_000,
             end_us: 2_000_000,
-            deviations: BTreeMap::new(),
-            swarm: Default::default(),
-            own: Entry::default(),
+            ..Plan::new("by-hand", crate::protections::streams::Streams.into(), profile)
         }
     }
 

@@ -9,10 +9,11 @@ use crate::protections::streams::event::transaction::{Passage, Transaction};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::stored_records::record_name_of;
 use crate::units::{ActionId, MessageId};
-use groundhog_engine::host::observe::{BatchNumber, RecordName, TransitionNumber};
-use groundhog_engine::identity::Did;
-use groundhog_engine::streams::events::{Decision, EngineEvent};
-use groundhog_engine::streams::key::{Class, NetworkId, StreamKey, Table};
+use groundhog_engine::RecordName;
+use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
+use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
+use groundhog_engine::streams::key::{Class, StreamKey, Table};
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
 

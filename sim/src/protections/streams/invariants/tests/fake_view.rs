@@ -13,14 +13,16 @@ use crate::invariants::{
 use crate::ledger::view::{load_visible_record, load_visible_records};
 use crate::units::{Life, NodeId, SimTime};
 use bytes::Bytes;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::{BatchNumber, RecordName};
-use groundhog_engine::store::name::record_path;
-use groundhog_engine::store::{Record, frame};
-use groundhog_engine::streams::Counters;
+use groundhog_engine::host::observe::BatchNumber;
+use groundhog_engine::internal::store::frame;
+use groundhog_engine::internal::store::name::record_path;
+use groundhog_engine::internal::streams::record::{encode_receiver, encode_sender};
+use groundhog_engine::store::Record;
 use groundhog_engine::streams::key::{Class, StreamKey};
-use groundhog_engine::streams::record::{Introducer, encode_receiver, encode_sender};
 use groundhog_engine::streams::window::observe;
+use groundhog_engine::streams::{Counters, Introducer};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -268,7 +270,7 @@ impl View for FakeView {
     }
 
     /// The state that the node publishes, which for streams is its counters.
-    fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
+    fn published_state(&self, node: NodeId) -> Option<Box<dyn Any>> {
         self.counters.get(&node).map(|counters| Box::new(*counters) as _)
     }
 }

@@ -18,7 +18,7 @@ const MAY_LINGER_MS: u64 = 600_000;
 impl ReferenceSlots {
     /// The number of streams certainly charged to each introducer. It can include streams that have become
     /// spent since the last call of `drop_spent_from_certain`.
-    pub const fn certain_charges(&self) -> &BTreeMap<Introducer, u64> {
+    pub(crate) const fn certain_charges(&self) -> &BTreeMap<Introducer, u64> {
         &self.certain_counts
     }
 

@@ -5,8 +5,8 @@ use crate::ledger::mask::KIND_NUMBERS;
 use crate::protections::streams::event::{Event, ObservedKind, World};
 use crate::protections::streams::samples::{distinct_events, with_ledger_event};
 use crate::units::{ActionId, FrameNumber, MessageId, NodeId, SimTime};
-use groundhog_engine::host::observe::CommitKind;
-use groundhog_engine::streams::events::EngineKind;
+use groundhog_engine::internal::host::observe::CommitKind;
+use groundhog_engine::internal::streams::events::EngineKind;
 use groundhog_engine::streams::key::Class;
 use proptest::prelude::*;
 

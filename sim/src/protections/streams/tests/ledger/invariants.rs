@@ -10,7 +10,7 @@ use crate::protections::streams::event::{Event, World, kinds};
 use crate::protections::streams::monitor::{Found, Monitor, Now};
 use crate::protections::streams::samples::{EMPTY_STORE, TestLedger as Ledger, distinct_events};
 use crate::units::{Life, NodeId, SimTime};
-use groundhog_engine::host::observe::CommitKind;
+use groundhog_engine::internal::host::observe::CommitKind;
 use std::sync::{Arc, Mutex};
 
 /// An invariant that reports a violation for every event that it reads.

@@ -1,12 +1,15 @@
 //! Tests how an event is formatted as one line of a timeline.
 
 use super::fault_free_plan;
-use crate::ledger::names::{HEAD_COLUMNS, Names, without_time_and_place};
+use crate::ledger::names::{Names, without_time_and_place};
 use crate::protections::streams::event::{Event, LANES, Observed, World};
 use crate::protections::streams::samples::{TRANSACTION, distinct_events, message, with_ledger_event};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::key::Class;
+
+/// The width of the time, node and kind columns that precede an event's description.
+const HEAD_COLUMNS: usize = 35;
 
 /// A formatter of events that maps accounts to nodes with `account_of`.
 fn names(account_of: fn(&Did) -> Option<NodeId>) -> Names {

@@ -9,7 +9,8 @@ use crate::protections::streams::coverage::COVERAGE_POINTS;
 use crate::protections::streams::event::{Event, Report, World};
 use crate::protections::streams::samples::{EMPTY_STORE, Store};
 use crate::units::Life;
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, Step, TransitionNumber};
+use groundhog_engine::host::observe::{BatchNumber, Step, TransitionNumber};
+use groundhog_engine::internal::host::observe::CommitEvent;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::units::WallMs;
 

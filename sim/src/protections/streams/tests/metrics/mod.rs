@@ -16,8 +16,10 @@ use crate::protections::streams::samples::{
     EMPTY_STORE, OTHER_RECORD, RECORD, STREAM, TRANSACTION, TestLedger as Ledger, message, plan,
 };
 use crate::units::{Life, NodeId, SimTime};
-use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, TransitionNumber};
-use groundhog_engine::streams::events::{Decision, EngineEvent};
+use groundhog_engine::RecordName;
+use groundhog_engine::host::observe::{BatchNumber, Roles, Step, TransitionNumber};
+use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;

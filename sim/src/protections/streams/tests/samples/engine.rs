@@ -8,7 +8,7 @@
 
 use super::*;
 use crate::protections::streams::event::Report;
-use groundhog_engine::host::observe::CommitEvent;
+use groundhog_engine::internal::host::observe::CommitEvent;
 
 const TRANSITION: TransitionNumber = TransitionNumber(2);
 const OTHER_TRANSITION: TransitionNumber = TransitionNumber(3);

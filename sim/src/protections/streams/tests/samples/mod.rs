@@ -21,24 +21,24 @@ use crate::ledger::names::Names as TimelineNames;
 use crate::ledger::{Ledger, LedgerOptions, Readers};
 use crate::outcome::Outcome;
 use crate::plan::{
-    Action, ClockPlan, Costs, Crypto, Death, DiskLatency, DiskOperation, DiskProfile, Entry, Fault,
-    FaultKind, LinkPlan, NodePlan, Plan, Profile, When,
+    Action, ClockPlan, Costs, Death, DiskLatency, DiskOperation, DiskProfile, Entry, Fault, FaultKind,
+    LinkPlan, NodePlan, Plan, Profile, When,
 };
 use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep, Passage, Transaction};
 use crate::protections::streams::event::{Event, Observed, Report};
-use crate::protections::streams::invariants;
 use crate::protections::streams::monitor::Monitor;
-use crate::protections::streams::{self, Act, Burst, Config};
+use crate::protections::streams::{self, Act, Burst, Config, invariants};
 use crate::units::{ActionId, FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
 use engine::engine_reports;
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{BatchNumber, RecordName, Roles, Step, TransitionNumber};
-use groundhog_engine::identity::Did;
-use groundhog_engine::streams::TableUse;
-use groundhog_engine::streams::events::{CustodyChange, CustodyStall, Decision, EngineEvent};
-use groundhog_engine::streams::key::{Class, NetworkId, StreamKey, Table};
+use groundhog_engine::host::observe::{BatchNumber, Roles, Step, TransitionNumber};
+use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::internal::streams::TableUse;
+use groundhog_engine::internal::streams::events::{CustodyChange, CustodyStall, Decision, EngineEvent};
+use groundhog_engine::streams::Introducer;
+use groundhog_engine::streams::key::{Class, StreamKey, Table};
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
-use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::slots::CapacityLimit;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
@@ -113,37 +113,24 @@ const ACTION: ActionId = ActionId(3);
 /// arbitrary.
 pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
     let burst = Burst { count: messages, every_us: 1_000, ..Burst::one(NodeId(1), Class::Application) };
-    let fault = |(id, kind)| Fault { id: FaultId(id), at: When::Time { us: 1 }, until_us: None, kind };
+    let fault = |(id, kind)| Fault::new(FaultId(id), When::Time { us: 1 }, kind, None);
+    let profile = Profile {
+        disk: DiskProfile::Strict,
+        disk_latency: DiskLatency {
+            metadata_ns: 1,
+            transfer_ns: 1,
+            flush_ns: 1,
+            flush_directory_ns: 1,
+            jitter_per_mille: 0,
+        },
+        costs: Costs { signature_ns: 1, verification_ns: 1, hash_kib_ns: 1, code_kib_ns: 1, handler_ns: 1 },
+        disk_capacity_bytes: 0,
+        disk_ignores_case: false,
+    };
     Plan {
-        format: crate::plan::FORMAT,
-        groundhog: String::new(),
-        scenario: "crash-mid-batch".into(),
         seed: 1,
         schedule_seed: 1,
         bugs: vec![],
-        crypto: Crypto::KeyedHash,
-        profile: Profile {
-            disk: DiskProfile::Strict,
-            disk_latency: DiskLatency {
-                metadata_ns: 1,
-                transfer_ns: 1,
-                flush_ns: 1,
-                flush_directory_ns: 1,
-                jitter_per_mille: 0,
-            },
-            costs: Costs {
-                signature_ns: 1,
-                verification_ns: 1,
-                hash_kib_ns: 1,
-                code_kib_ns: 1,
-                handler_ns: 1,
-            },
-            disk_capacity_bytes: 0,
-            disk_ignores_case: false,
-        },
-        protection: crate::protections::streams::Streams.into(),
-        shows: None,
-        regression: None,
         config: Entry::of(&Config {
             network_id: 7,
             stream_capacity: 100,
@@ -155,6 +142,7 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
             slots: None,
             links: Default::default(),
             mail: None,
+            options: Default::default(),
         }),
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() })
@@ -164,9 +152,7 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
         faults: (0..).zip(faults).map(fault).collect(),
         quiesce_us: 12_000_000,
         end_us: 24_000_000,
-        deviations: Default::default(),
-        swarm: Default::default(),
-        own: Entry::default(),
+        ..Plan::new("crash-mid-batch", crate::protections::streams::Streams.into(), profile)
     }
 }
 
@@ -206,7 +192,7 @@ impl View for Store {
         StoreUse { bytes: self.bytes + u64::from(node.0), records: self.records + u64::from(node.0) }
     }
     // No node publishes any state, such as counters.
-    fn asked(&self, _: NodeId) -> Option<Box<dyn std::any::Any>> {
+    fn published_state(&self, _: NodeId) -> Option<Box<dyn std::any::Any>> {
         None
     }
 }

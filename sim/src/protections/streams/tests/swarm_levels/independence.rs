@@ -47,7 +47,7 @@ fn actions_where(plan: &Plan, selects: impl Fn(&Act) -> bool) -> Vec<Action> {
 /// Whether kinds with this scope add such an action.
 const fn belongs_to_scope(scope: Scope, act: &Act) -> bool {
     match scope {
-        Scope::Floods => matches!(act, Act::Flood(_)),
+        Scope::Floods => matches!(act, Act::Flood(_) | Act::Hostile(_)),
         Scope::Acts => matches!(act, Act::Reconnect { .. } | Act::Signalling { .. } | Act::PutBack { .. }),
         // These kinds also add the messages and replays that exercise the affected mail or stream.
         Scope::Mail | Scope::Stores => {

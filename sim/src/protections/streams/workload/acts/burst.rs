@@ -2,6 +2,7 @@
 
 use super::{ActionContext, DataLimit, FRAME_LIMIT};
 use crate::plan::script::ClassName;
+use crate::plan::traffic::schedule::Schedule;
 use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
@@ -58,6 +59,10 @@ pub struct Burst {
     /// signed envelope for that payload. 0 if the burst does not use the namespace.
     #[serde(default, skip_serializing_if = "is_default")]
     pub envelopes: u32,
+    /// When its messages are due, if they are steady traffic.
+    #[serde(rename = "options", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub schedule: Option<Schedule>,
 }
 
 /// How a burst's messages are routed.
@@ -101,6 +106,7 @@ impl Burst {
             cancel_admit_every: 0,
             cancel_after_us: 0,
             envelopes: 0,
+            schedule: None,
         }
     }
 

@@ -4,8 +4,8 @@
 //! An action is an [`Act`] with a time and a node. Each specifies the resources that it uses: its keys, its
 //! connection, and the number and rate of its frames.
 
-mod burst;
-mod flood;
+pub(crate) mod burst;
+pub(crate) mod flood;
 mod validation;
 
 pub use burst::{Burst, Route};
@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 /// The content of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]
 pub enum Act {
     /// The node signs and sends a burst of messages.
     Send(Burst),
@@ -36,6 +36,9 @@ pub enum Act {
     Replay(Replay),
     /// An adversary at the node sends transactions from new accounts.
     Flood(Flood),
+    /// The node violates the link protocol.
+    #[serde(skip)]
+    Hostile(HostileBurst),
     /// The connection to a peer is closed at both ends and reopened later. Frames in flight are lost. The new
     /// connection gets the least used free slot at each end.
     Reconnect {
@@ -91,14 +94,6 @@ pub enum Act {
     },
 }
 
-/// The content of an action, in the form in which the simulator executes it. Read floods only through this
-/// type.
-#[derive(Clone, Copy)]
-pub(crate) enum ParsedAct<'a> {
-    Plain(&'a Act),
-    Hostile(&'a HostileBurst),
-}
-
 /// A byte-for-byte replay of a recorded frame, by an adversary at the action's node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -149,6 +144,7 @@ impl Act {
         match self {
             Self::Send(burst) => u64::from(burst.count).saturating_mul(burst.copies.into()),
             Self::Flood(flood) => flood.count.into(),
+            Self::Hostile(burst) => burst.count.into(),
             Self::Signalling { count, .. } => (*count).into(),
             _ => 0,
         }
@@ -169,6 +165,7 @@ impl Act {
                 format!("an attacker at {node} sends {frame} to {to} again{lane}{readdressing}")
             }
             Self::Flood(flood) => flood.describe(node),
+            Self::Hostile(burst) => burst.describe(node),
             Self::Reconnect { peer, after_us } => {
                 let after = time(*after_us);
                 format!("{node} and {peer} close their connection and open it again after {after}")

@@ -31,6 +31,11 @@ impl Act {
                 context.check_can_connect(*to)
             }
             Self::Flood(flood) => flood.check(context),
+            Self::Hostile(burst) => {
+                let is_possible = burst.hostility.applies_to(&context.plan.config);
+                context.ensure(is_possible, "hostile payloads need config.links.namespace")?;
+                burst.as_flood().check(context)
+            }
             Self::Reconnect { peer, .. } => context.check_linked(context.action.node, *peer),
             Self::Signalling { count, .. } => context.ensure(*count > 0, "`count` must be at least 1"),
             Self::PutBack { taken_us, .. } => {

@@ -6,10 +6,10 @@
 use super::HostilePeer;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use bytes::Bytes;
-use groundhog_engine::identity::Did;
 use groundhog_engine::identity::delegation::Signer;
+use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::streams::inbox::HeldMail;
-use groundhog_engine::streams::key::{Class, NetworkId};
+use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::units::WallMs;
 

@@ -18,7 +18,7 @@ impl StreamsWorld<'_> {
         let NodeState { mail_changed_at, mails_waiting, unreachable, .. } = &nodes[node.index()];
         let idle_ns = now.0 - mail_changed_at.0;
         let mut skipped_ns = self.slowed_period_ns(period_ns).min(idle_ns);
-        if plan.ending().skips_idle_passes {
+        if plan.ending.skips_idle_passes {
             skipped_ns = skipped_ns.max(idle_ns / IDLE_DIVISOR);
         }
         if skipped_ns > period_ns && *mails_waiting > 0 {

@@ -19,7 +19,7 @@ impl StreamsWorld<'_> {
         let mut config = StreamsConfig::new(NetworkId(planned.network_id), state.identity.did);
         config.crypto = plan.crypto;
         config.bugs = *bugs;
-        if plan.nodes_without_store.contains(&node) {
+        if plan.config.options.nodes_without_store.contains(&node) {
             config.storage = Storage::Unavailable;
         } else if capacity_bytes != specified::STORE_BUDGET_BYTES {
             config.storage = Storage::Authoritative { capacity_bytes };
@@ -34,6 +34,12 @@ impl StreamsWorld<'_> {
         }
         if let Some(slots) = planned.slots {
             config.slots = slots;
+        }
+        if planned.options.lease_length != specified::LEASE_LENGTH {
+            config.lease_length = planned.options.lease_length;
+        }
+        if planned.options.custody_entries != specified::CUSTODY_ENTRIES {
+            config.custody_entries = planned.options.custody_entries;
         }
         self.volatile(node).budget_bytes = capacity_bytes;
         // Pass the budget to the invariants. This records no event.

@@ -25,7 +25,7 @@ pub(super) async fn drain(process: Arc<Process>) {
     let node = process.node;
     loop {
         let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.pop(waker)).await;
-        if process.plan.hostile_bursts[&action].hostility == Hostility::MailFields {
+        if process.plan.hostilities().any(|hostile| hostile == (action, Hostility::MailFields)) {
             drain_mail_with_altered_fields(&process, action).await;
         } else {
             drain_invalid_mail(&process, action).await;

@@ -58,7 +58,7 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
     }
 
     fn observe(&self, mail: &mut &'m mut TrackedMail<Tag>, step: Step<'_>) {
-        mail.history.note(&step, self.process.plan.tuning.custody_entries.get());
+        mail.history.note(&step, self.process.plan.config.options.custody_entries.get());
         // The result of verification: a mail reaches admission only if it is valid.
         let verdict = match step {
             Step::Rejected(error) => Some(Err(error.id())),

@@ -19,8 +19,8 @@ use crate::protections::streams::world::mail::{MailId, NextTake};
 use crate::protections::streams::world::prelude::*;
 use futures_util::FutureExt;
 use futures_util::future::select;
+use groundhog_engine::streams::Introducer;
 use groundhog_engine::streams::node::{Application, Step};
-use groundhog_engine::streams::record::Introducer;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use std::future::{pending, poll_fn};
@@ -32,7 +32,7 @@ use std::time::Duration;
 impl Process {
     /// Whether the application cancels the `call` that starts now.
     fn cancels(&self, call: &str) -> bool {
-        let per_mille = self.plan.cancel_mail_per_mille;
+        let per_mille = self.plan.config.options.cancel_mail_per_mille;
         if per_mille == 0 {
             return false;
         }
@@ -53,7 +53,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         unanswered: Mutex::new(None),
     };
     let period_ns = every_us.saturating_mul(1_000);
-    if !process.plan.ending().fetches_at_boot {
+    if !process.plan.ending.fetches_at_boot {
         wait_for_pass(&process, period_ns).await;
     }
     loop {

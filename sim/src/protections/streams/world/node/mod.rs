@@ -29,7 +29,6 @@ use crate::ledger::actor::Task;
 use crate::protections::streams::conformance::reassembly::ReassemblyModel;
 use crate::protections::streams::conformance::verification::Oracle;
 use crate::protections::streams::conformance::verification::claims::Domain;
-use crate::protections::streams::model::specified;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
 use crate::sorted::SortedSet;
@@ -95,14 +94,7 @@ impl Process {
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
         let nondeterminism = shared.with(|world| world.nondeterminism().cloned());
-        // The tuning is the lease length, the custody size and the limit on a lane's transfers in flight. If
-        // the plan has the documented values, use the engine's own defaults, as production does.
-        let opened = if plan.tuning == specified::tuning() {
-            Streams::open(host, store_root(), config).await
-        } else {
-            Streams::open_tuned(host, store_root(), config, plan.tuning).await
-        };
-        let mut streams = match opened {
+        let mut streams = match Streams::open(host, store_root(), config).await {
             Ok(streams) => streams,
             Err(OpenError::Unscheduled(_)) => return Err("unscheduled"),
             Err(OpenError::Store(error)) => {
@@ -215,7 +207,7 @@ pub async fn run_boot(machine: world::Node) {
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.on_visit(&process, visit::run);
     machine.on_snapshot(&process, |process, _| process.engine.streams().snapshot());
-    if !process.plan.nodes_without_store.contains(&process.node) {
+    if !process.plan.config.options.nodes_without_store.contains(&process.node) {
         machine.on_restart_check(&process, restart::compare);
     }
     machine.ready(Some(read_counters));
@@ -249,7 +241,7 @@ fn start_tasks(tasks: &mut Tasks, process: &Arc<Process>) {
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(process))));
     }
-    let mut hostilities = process.plan.hostile_bursts.values().map(|burst| burst.hostility);
+    let mut hostilities = process.plan.hostilities().map(|(_, hostility)| hostility);
     if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
         // Hostile mail bypasses the relay inbox, so a separate task offers it to the engine.
         start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(process))));

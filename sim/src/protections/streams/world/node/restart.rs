@@ -5,16 +5,15 @@ use super::{Process, store_root};
 use crate::protections::streams::model::stored_records::{ReferenceWindow, record_name_of};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::restarts::StoreCopy;
+use groundhog_engine::internal::streams::record::Stored;
 use groundhog_engine::streams::Streams;
 use groundhog_engine::streams::key::Table;
-use groundhog_engine::streams::record::Stored;
 use groundhog_engine::units::WallMs;
 
 pub(super) fn compare(process: &Process, copy: &StoreCopy) -> Result<(), String> {
     let running = process.engine.streams();
     let host = copy.machine.host();
-    let restarted =
-        copy.open(Streams::open_tuned(&host, store_root(), process.config, process.plan.tuning))?;
+    let restarted = copy.open(Streams::open(&host, store_root(), process.config))?;
     let (Some(memory), Some(restored)) = (running.snapshot(), restarted.snapshot()) else { return Ok(()) };
     if restored.unrestorable > memory.unrestorable {
         return Err(format!("find {} bad records instead of {}", restored.unrestorable, memory.unrestorable));

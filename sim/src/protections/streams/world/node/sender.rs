@@ -14,7 +14,7 @@ use crate::protections::streams::metrics::refusal::Refused;
 use crate::protections::streams::workload::steady;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::{SendJob, SignedMessage};
-use groundhog_engine::commit::CommitError;
+use groundhog_engine::CommitError;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction as SignedTransaction, TransactionId};
@@ -43,7 +43,9 @@ pub(super) async fn run(process: Arc<Process>, class: Class) {
 /// Puts a sender of steady traffic at its planned position in a lease.
 async fn use_part_of_lease(process: &Process) {
     let Process { plan, node, .. } = process;
-    let Some((receiver, used)) = traffic::used_lease(plan, *node, plan.tuning.lease_length) else { return };
+    let Some((receiver, used)) = traffic::used_lease(plan, *node, plan.config.options.lease_length) else {
+        return;
+    };
     let (signer, destination) = process.with_world(|world| (world.signer(*node), world.account_of(receiver)));
     // If a fault prevents this, the first message takes a new lease.
     _ = process.engine.streams().reserve(&signer, destination, steady::CLASS, used).await;

@@ -4,8 +4,7 @@
 
 use crate::ledger::actor::Task;
 use crate::plan::Death;
-use crate::protections::streams::workload::fault::ParsedFault;
-use crate::protections::streams::workload::shutdowns::Shutdown;
+use crate::protections::streams::OwnFault;
 use crate::protections::streams::world::prelude::*;
 use crate::world;
 use futures_util::FutureExt;
@@ -79,8 +78,7 @@ impl StreamsWorld<'_> {
     fn exit_cleanly(&mut self, node: NodeId) {
         let index = self.volatile(node).shutdown.expect("the node is shutting down");
         let plan = &self.streams().plan;
-        let ParsedFault::Shutdown(Shutdown { stopped_us, .. }) = plan.parsed_faults[&plan.faults[index].id]
-        else {
+        let OwnFault::Shutdown { stopped_us, .. } = plan.own_faults[&plan.faults[index].id] else {
             unreachable!("the fault is a shutdown");
         };
         self.audit_closed_engine(node, "has shut down");

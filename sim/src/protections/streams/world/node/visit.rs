@@ -6,9 +6,7 @@ use crate::protections::streams::world::excuse::is_store_removed;
 use crate::protections::streams::world::holdings::Holdings;
 use crate::protections::streams::world::prelude::*;
 use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
-use groundhog_engine::commit::CommitError;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::store::StoreError;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::node::{self, Application, Connection, Source, Step, Transport};
@@ -17,6 +15,7 @@ use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::units::Sequence;
+use groundhog_engine::{CommitError, StoreError};
 use std::sync::{Mutex, OnceLock};
 
 /// The documented number of spent streams that one admission retires.

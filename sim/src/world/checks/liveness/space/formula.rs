@@ -5,8 +5,8 @@ use crate::ledger::effects::{JournalFile, JournalImage};
 use crate::ledger::view::{DiskSpace, StoreFile};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::world::disk::INODE_BYTES;
-use groundhog_engine::host::observe::RecordName;
-use groundhog_engine::store::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY};
+use groundhog_engine::RecordName;
+use groundhog_engine::internal::store::name::{FileName, JOURNAL, JOURNAL_MARKER, JOURNAL_TEMPORARY};
 
 /// An upper bound on the header and the storage key in a record's file.
 const RECORD_OVERHEAD_BYTES: u64 = 256;
@@ -25,10 +25,7 @@ const SMALL_FILES: u64 = 3;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Layout {
     Files,
-    #[cfg_attr(not(feature = "guard"), expect(dead_code))]
-    Journal {
-        spare_bytes: u64,
-    },
+    Journal { spare_bytes: u64 },
 }
 
 /// The length of each value that a batch writes, or `None` for a record that it removes.

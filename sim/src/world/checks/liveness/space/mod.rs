@@ -14,8 +14,9 @@ use crate::plan::{DiskOperation, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{Life, NodeId, SimTime};
 use formula::{Batch, Demand};
+use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{CommitEvent, RecordName};
+use groundhog_engine::internal::host::observe::CommitEvent;
 use std::ops::Range;
 
 pub(crate) const SPACE: About = About {

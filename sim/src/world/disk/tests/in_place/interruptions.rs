@@ -1,11 +1,11 @@
 //! What a crash leaves of a write or an append that is in flight.
 
-use super::{Database, INITIAL_LEN, NAME, NEW, OLD, current_crash_model, expand_runs};
+use super::{Database, INITIAL_LEN, NAME, NEW, OLD, expand_runs};
 use crate::plan::DiskProfile;
 use crate::world::disk::tests::path;
 use crate::world::disk::{Choice, Request, SECTOR_BYTES};
 use bytes::Bytes;
-use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileRequest};
+use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 
 /// A limit on the number of enumerated images that no test reaches.
 const ENOUGH_IMAGES: usize = 1_000;
@@ -21,7 +21,8 @@ fn an_interrupted_append_leaves_a_prefix() {
     // This disk has the crash rules of older plans, which cut an append after any 512 bytes of its data.
     // The next test covers the current rules, which cut it only at a page boundary.
     let mut db = Database::with_length(DiskProfile::Strict, INITIAL_LEN);
-    let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
+    db.disk.legacy.torn_pages = true;
+    let append = Request::Basic(DiskRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
     let states = db.disk.crash_states(std::slice::from_ref(&append), &nothing_unread, ENOUGH_IMAGES);
     // The 1,500 bytes fill up to three sectors.
     assert_eq!(states.process.images.len(), 4, "zero to three sectors");
@@ -33,11 +34,10 @@ fn an_interrupted_append_leaves_a_prefix() {
 #[test]
 fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
     for is_append in [false, true] {
-        let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
-        db.disk.set_crash_model(&current_crash_model());
+        let db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
         let bytes: Bytes = vec![NEW; 9_000].into();
         let request = if is_append {
-            Request::File(FileRequest::Append { file: db.file, bytes })
+            Request::Basic(DiskRequest::Append { file: db.file, bytes })
         } else {
             Request::Basic(DiskRequest::Write { file: db.file, offset: INITIAL_LEN as u64, bytes })
         };

@@ -8,14 +8,12 @@ mod lost_operations;
 mod random_updates;
 
 use super::{DiskExt, NO_FAULT, Outcome, PROFILES, after_power_failure, lose_all, new_disk, path};
-use crate::plan::crash_model::CrashModel;
+use crate::plan::crash_model::LegacyRules;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::plan::{DiskFault, DiskProfile};
 use crate::world::disk::{Choice, Disk, OpFault, SECTOR_BYTES};
 use bytes::Bytes;
-use groundhog_engine::host::disk::{
-    DiskAnswer, DiskErrorKind, DiskRequest, FileHandle, FileRequest, OpenOptions,
-};
+use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskRequest, FileHandle, OpenOptions};
 use std::ops::Range;
 
 const NAME: &str = "d/db";
@@ -50,7 +48,7 @@ impl Database {
         disk.create_durable(NAME, vec![OLD; length].into());
         let [file, dsync_file] = [false, true].map(|dsync| {
             let options = OpenOptions::new().dsync(dsync);
-            match disk.apply_file(&FileRequest::OpenWith { path: path(NAME), options }, None) {
+            match disk.apply(&DiskRequest::OpenWith { path: path(NAME), options }, None) {
                 Ok(DiskAnswer::File(file)) => file,
                 other => panic!("{other:?}"),
             }
@@ -58,8 +56,8 @@ impl Database {
         Self { disk, file, dsync_file }
     }
 
-    fn request(&mut self, request: FileRequest, fault: Option<OpFault>) -> Outcome {
-        self.disk.apply_file(&request, fault.as_ref()).map_err(|error| error.kind)
+    fn request(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome {
+        self.disk.apply(&request, fault.as_ref()).map_err(|error| error.kind)
     }
 
     /// Writes `byte` to a range of the file.
@@ -69,11 +67,11 @@ impl Database {
     }
 
     fn set_len(&mut self, length: usize) {
-        self.request(FileRequest::SetLen { file: self.file, length: length as u64 }, NO_FAULT).unwrap();
+        self.request(DiskRequest::SetLen { file: self.file, length: length as u64 }, NO_FAULT).unwrap();
     }
 
     fn flush_data(&mut self, fault: Option<OpFault>) -> Outcome {
-        self.request(FileRequest::FlushData { file: self.file }, fault)
+        self.request(DiskRequest::FlushData { file: self.file }, fault)
     }
 
     /// The file's content as a read would return it, including unflushed writes.
@@ -90,11 +88,6 @@ impl Database {
 /// Expands pairs of a byte and its count.
 fn expand_runs(runs: &[(u8, usize)]) -> Vec<u8> {
     runs.iter().flat_map(|(byte, count)| vec![*byte; *count]).collect()
-}
-
-/// The crash rules of a newly generated plan, without replays or crash triggers.
-const fn current_crash_model() -> CrashModel {
-    CrashModel::current(0, Vec::new())
 }
 
 /// Makes a power failure keep the unflushed changes of a file's size, and lose all others.
@@ -118,7 +111,7 @@ fn a_truncation_can_be_lost_until_it_is_flushed() {
 #[test]
 fn set_len_respects_the_size_limit() {
     let mut db = Database::with_length(DiskProfile::Strict, 10);
-    let request = FileRequest::SetLen { file: db.file, length: u64::MAX };
+    let request = DiskRequest::SetLen { file: db.file, length: u64::MAX };
     assert_eq!(db.request(request, NO_FAULT), Err(DiskErrorKind::NoSpace));
     assert_eq!(db.visible().len(), 10);
 }
@@ -130,7 +123,7 @@ fn dsync_covers_only_its_own_write_and_can_fail_like_a_flush() {
         // A plain write, a successful `O_DSYNC` write and a failed one. Only the second is durable.
         db.fill(db.file, 0..SECTOR_BYTES, NEW);
         db.fill(db.dsync_file, SECTOR_BYTES..2 * SECTOR_BYTES, NEWER);
-        let append = FileRequest::Append { file: db.dsync_file, bytes: vec![NEWEST; 9].into() };
+        let append = DiskRequest::Append { file: db.dsync_file, bytes: vec![NEWEST; 9].into() };
         assert_eq!(db.request(append, Some(DiskFault::FailedFlush.into())), Err(DiskErrorKind::Io));
         assert_eq!(
             db.after_power_failure(lose_all),
@@ -157,7 +150,7 @@ fn a_bad_sector_fails_only_reads_that_touch_it() {
     // The second sector covers bytes 512 to 1,023. Each read is 512 bytes long.
     db.disk.break_sector(&path(NAME), 1);
     for (offset, readable) in [(0, true), (1, false), (1_023, false), (1_024, true)] {
-        let read = FileRequest::ReadAt { file: db.file, offset, length: SECTOR_BYTES };
+        let read = DiskRequest::ReadAt { file: db.file, offset, length: SECTOR_BYTES };
         assert_eq!(db.request(read, NO_FAULT).is_ok(), readable, "{offset}");
     }
 }
@@ -165,24 +158,26 @@ fn a_bad_sector_fails_only_reads_that_touch_it() {
 #[test]
 fn an_fsync_commits_other_names_only_if_its_file_has_changed() {
     // Whether the creation of another file is certain to survive after `change` and an fsync of this file.
-    let commits_journal = |model: &CrashModel, change: fn(&mut Database)| {
+    let commits_journal = |legacy: LegacyRules, change: fn(&mut Database)| {
         let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
-        db.disk.set_crash_model(model);
+        db.disk.legacy = legacy;
         db.disk.must_succeed(DiskRequest::Create { path: path("d/other") });
         change(&mut db);
         db.disk.must_succeed(DiskRequest::Flush { file: db.file });
         let may_be_missing = db.disk.surviving(&path("d/other")).contains(&None);
         !may_be_missing
     };
-    let current = current_crash_model();
-    // The default model is that of older plans, in which every fsync commits the journal.
-    assert!(commits_journal(&CrashModel::default(), |_| {}), "stored plans keep their rule");
-    assert!(!commits_journal(&current, |_| {}));
-    assert!(commits_journal(&current, |db| {
+    let current = LegacyRules::default();
+    assert!(
+        commits_journal(LegacyRules { every_fsync_commits: true, ..current }, |_| {}),
+        "stored plans keep their rule"
+    );
+    assert!(!commits_journal(current, |_| {}));
+    assert!(commits_journal(current, |db| {
         let write = DiskRequest::Write { file: db.file, offset: 0, bytes: vec![NEW].into() };
         db.disk.must_succeed(write);
     }));
-    assert!(commits_journal(&current, |db| {
+    assert!(commits_journal(current, |db| {
         db.disk.must_succeed(DiskRequest::Rename { from: path(NAME), to: path("d/moved") });
     }));
 }

@@ -5,7 +5,7 @@ use crate::ledger::effects::Watermarks;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::tables::contents::{Contents, Receiver};
 use groundhog_engine::identity::Did;
-use groundhog_engine::store::Watermark;
+use groundhog_engine::internal::store::Watermark;
 
 #[derive(Default)]
 pub struct Forgotten {

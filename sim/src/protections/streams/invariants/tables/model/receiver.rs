@@ -14,7 +14,7 @@ use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::invariants::tables::contents::{HeldMail, Receiver, Write};
 use crate::protections::streams::invariants::tables::shares;
 use crate::protections::streams::model::record_format::MAX_CUSTODY_ENTRIES;
-use groundhog_engine::streams::events::Decision;
+use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::slots::CapacityLimit;
 
 /// The most streams that one admission retires.
@@ -236,7 +236,7 @@ impl Model {
         }
         // Custody has two limits: one for the whole node, and one for each stream's record.
         let in_record = custody.iter().filter(|other| other.record == mail.record).count();
-        if custody.len() < now.plan.tuning.custody_entries.get() && in_record < MAX_CUSTODY_ENTRIES {
+        if custody.len() < now.plan.config.options.custody_entries.get() && in_record < MAX_CUSTODY_ENTRIES {
             return None;
         }
         // The refusal holds only if all the mail that fills custody is durable.

@@ -1,5 +1,7 @@
 //! The result of a run: violations, message counts and metrics.
 
+pub(crate) mod values;
+
 use crate::figures::{ByName, Figure};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;

@@ -5,11 +5,11 @@
 
 use crate::totals::ATTACKERS;
 use groundhog_sim::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
-use groundhog_sim::latency::LADDER;
-use groundhog_sim::metrics::{
-    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, RECOVERY, REFUSED_MESSAGES,
-    THROUGHPUT, stored,
+use groundhog_sim::internal::latency::LADDER;
+use groundhog_sim::internal::metrics::{
+    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, RECOVERY, stored,
 };
+use groundhog_sim::metrics::{REFUSED_MESSAGES, THROUGHPUT};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(crate) const UNCORRECTED: &str = "uncorrected";

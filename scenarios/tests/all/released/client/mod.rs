@@ -13,10 +13,6 @@ use std::pin::pin;
 
 type Results = Vec<(&'static str, String)>;
 
-fn main() {
-    print!("{}", output());
-}
-
 pub(crate) fn output() -> String {
     let parts = [
         ("streams", streams::results()),

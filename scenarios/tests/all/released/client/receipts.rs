@@ -41,10 +41,17 @@ impl Device for SlowDevice {
 }
 
 /// Returns a device and the frames that it writes.
-fn start(machine: &Arc<MemoryMachine>) -> (Receipts, mpsc::Receiver<Bytes>) {
+fn start(machine: &Arc<MemoryMachine>, max_backlog: usize) -> (Receipts, mpsc::Receiver<Bytes>) {
     let (written, frames) = mpsc::channel();
     let device = SlowDevice { host: machine.host(), written };
-    (Receipts::new(&machine.host(), Arc::new(device), ReceiptsConfig::default()), frames)
+    (
+        Receipts::new(
+            &machine.host(),
+            Arc::new(device),
+            ReceiptsConfig { max_backlog, ..ReceiptsConfig::DEFAULT },
+        ),
+        frames,
+    )
 }
 
 fn message(kind: Kind, number: u32) -> Message {
@@ -54,8 +61,8 @@ fn message(kind: Kind, number: u32) -> Message {
 /// Alice starts `count` sends at once. Each device passes the other's frames as coming from `sender`.
 fn exchange(count: u32, kind: Kind, sender: fn(Did) -> Sender) -> String {
     let machine = MemoryMachine::new();
-    let (alice, from_alice) = start(&machine);
-    let (bob, from_bob) = start(&machine);
+    let (alice, from_alice) = start(&machine, MAX_BACKLOG);
+    let (bob, from_bob) = start(&machine, MAX_BACKLOG);
     let (report, outcomes) = mpsc::channel();
     for number in 0..count {
         let alice = alice.clone();
@@ -70,7 +77,7 @@ fn exchange(count: u32, kind: Kind, sender: fn(Did) -> Sender) -> String {
         for (frames, from, to) in [(&from_alice, ALICE, &bob), (&from_bob, BOB, &alice)] {
             machine.settle();
             for frame in frames.try_iter() {
-                _ = to.receive_within(MAX_BACKLOG, sender(from), &frame);
+                _ = to.receive(sender(from), &frame);
             }
         }
         machine.settle();
@@ -82,10 +89,10 @@ fn exchange(count: u32, kind: Kind, sender: fn(Did) -> Sender) -> String {
 
 /// Passes ordinary messages to a new device while no time passes. Each is a sender and a message's number.
 fn verdicts(max_backlog: usize, messages: impl IntoIterator<Item = (u8, u32)>) -> Vec<&'static str> {
-    let (device, _frames) = start(&MemoryMachine::new());
+    let (device, _frames) = start(&MemoryMachine::new(), max_backlog);
     let receive = |(sender, number)| {
         let frame = Frame::Message { message: message(Kind::Ordinary, number), attempt: 1 }.encode();
-        match device.receive_within(max_backlog, Sender::Bound(Did([sender; 20])), &frame) {
+        match device.receive(Sender::Bound(Did([sender; 20])), &frame) {
             Ok(Received::Recorded) => "recorded",
             Ok(_) => "duplicate",
             Err(reason) => reason.id(),

@@ -1,4 +1,4 @@
-//! The released views of an outcome that name its values by strings.
+//! The views of an outcome that name its values by strings.
 
 use crate::figures::Shape;
 use crate::outcome::Outcome;
@@ -35,7 +35,7 @@ impl Outcome {
     }
 }
 
-/// Visits each leaf of `value` with its released key: the fields and indices on its path, separated by spaces. An empty
+/// Visits each leaf of `value` with its key: the fields and indices on its path, separated by spaces. An empty
 /// object or array is a leaf.
 pub fn flatten(path: &str, value: &Value, visit: &mut dyn FnMut(&str, &Value)) {
     let child_path = |part: &dyn std::fmt::Display| format!("{path} {part}").trim_start().to_owned();

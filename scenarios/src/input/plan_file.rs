@@ -1,9 +1,9 @@
-//! Reads plans of format 1, which kept their invariant in a side file: `NAME.toml` for a regression case, and
+//! Reads a plan from a file. Format 1 keeps its invariant in a side file: `NAME.toml` for a regression case, and
 //! the first line of `NAME.txt` for a minimal case.
 
 use crate::error::error_with_path;
 use crate::input::arguments::parse_invariant;
-use groundhog_reports::input::{locate, read_text, without_gz};
+use groundhog_reports::internal::input::{locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;

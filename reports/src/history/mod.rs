@@ -2,16 +2,17 @@
 //!
 //! Each line is a [`NightlyRun`]. [`FailurePeriod`] searches them for the commit that introduced a failure.
 
-pub use crate::compat::history_text::figure_words;
-#[doc(hidden)]
-pub use crate::compat::history_text::{RequiredUnit, metric_label};
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod names;
 
-use crate::compat::history_text::latency_key;
+pub use crate::history::names::{RequiredUnit, figure_words, metric_label};
+
 use crate::failure::{Exit, Failure};
-use crate::report::ScenarioFacts;
+use crate::history::names::latency_key;
+use crate::scenario_facts::ScenarioFacts;
 use crate::totals::Totals;
 use groundhog_sim::figures::{LimitUse, Shape};
-use groundhog_sim::latency::{LADDER, Latency, percentile};
+use groundhog_sim::internal::latency::{LADDER, Latency, percentile};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -1,16 +1,14 @@
-//! How [`Measurements`] are stored among the figures of the released [`Outcome`] and of totals.
+//! How [`Measurements`] are stored among the figures of an outcome and of totals.
 //!
 //! The ids and layouts are part of stored results, and never change. An id that begins with `groundhog-` holds what a
-//! released figure has no room for.
+//! documented figure has no room for.
 
 mod effects;
-mod values;
 
 pub(crate) use effects::{effect_name, lockout_figure, metric_id, recovery_name};
-pub use values::flatten;
 
 use crate::cases::{CHECKED, SKIPPED, UNSERVED};
-use crate::figures::{Cell, Figure, Shape};
+use crate::figures::{ByName, Cell, Figure, Shape};
 use crate::metrics::*;
 use crate::outcome::Outcome;
 use crate::plan::Resource;
@@ -128,13 +126,11 @@ impl TimeSpent {
 
 impl Bottleneck {
     /// The note of its figure names the resource that helps most.
-    pub fn store(&self, outcome: &mut Outcome) {
+    pub fn store(&self, figures: &mut ByName<Figure>) {
         let counts = self.completed.iter().map(|(resource, messages)| (resource.name(), *messages));
         let figure =
             Figure::new("Delivered with twice the resource", "messages", Shape::Counts(counts.collect()));
-        outcome
-            .figures
-            .insert(BOTTLENECK, Figure { note: self.resource.map_or("", Resource::name), ..figure });
+        figures.insert(BOTTLENECK, Figure { note: self.resource.map_or("", Resource::name), ..figure });
     }
 
     fn read(note: &str, counts: &BTreeMap<&str, u64>) -> Self {
@@ -155,17 +151,6 @@ impl Floods {
             most_streams: sum("fullest table and its limit")?,
             honest_refused: [sum("honest refused below floor")?, sum("honest refused above floor")?],
         })
-    }
-}
-
-impl Outcome {
-    #[doc(hidden)]
-    pub fn measurements(&self) -> Measurements<'_> {
-        Measurements::read(self.figures.iter().map(|(id, figure)| (*id, figure)))
-    }
-
-    pub(crate) fn tested(&self) -> Tested {
-        Tested::from_figures(|id| self.figures.get(id))
     }
 }
 
@@ -264,5 +249,16 @@ impl<'a> Measurements<'a> {
             "exits" => self.exits = counts,
             _ => {}
         }
+    }
+}
+
+impl Outcome {
+    #[doc(hidden)]
+    pub fn measurements(&self) -> Measurements<'_> {
+        Measurements::read(self.figures.iter().map(|(id, figure)| (*id, figure)))
+    }
+
+    pub(crate) fn tested(&self) -> Tested {
+        Tested::from_figures(|id| self.figures.get(id))
     }
 }

@@ -1,4 +1,4 @@
-//! Converts between the released keys of [`Measured`] and typed values.
+//! Converts between the stored keys of [`Measured`] and typed values.
 //!
 //! The nested JSON of a run's summary is flattened into one map, `Measured::figures`. Each key is the path of
 //! a value, joined with spaces, such as `latency control p99_ns`. The map has every value except real time
@@ -9,10 +9,12 @@ use super::metric_key::{
     DELIVERED_KEY, DISTRIBUTION, MetricKey, NOISE, OFFERED_KEY, REPETITIONS, UNCORRECTED,
 };
 use crate::compare::{COSTS, Cost, Measured, fields_of};
-use groundhog_sim::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, flatten};
-use groundhog_sim::metrics::{
-    EFFECT_PREFIX, Estimate, OTHER_CAUSES, RECOVERY, THROUGHPUT, Throughput, TimeRange, TimeSpent,
+use groundhog_sim::internal::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_sim::internal::metrics::{
+    EFFECT_PREFIX, Estimate, OTHER_CAUSES, RECOVERY, Throughput, TimeRange, TimeSpent,
 };
+use groundhog_sim::internal::outcome::flatten;
+use groundhog_sim::metrics::THROUGHPUT;
 use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -73,12 +75,12 @@ impl Measured {
         self.figures.contains_key("bugs 0")
     }
 
-    #[doc(hidden)]
+    /// The number of seeds.
     pub fn seeds(&self) -> Option<u64> {
         self.number("seeds")
     }
 
-    #[doc(hidden)]
+    /// The number of events.
     pub fn events(&self) -> Option<u64> {
         self.number("events")
     }
@@ -188,7 +190,6 @@ impl Measured {
     }
 
     /// Whether noise was measured. Older baselines have none, and neither has the summary of a run.
-    #[doc(hidden)]
     pub fn has_noise(&self) -> bool {
         self.figures.contains_key(&format!("{NOISE} {REPETITIONS}"))
     }

@@ -1,7 +1,9 @@
-//! Reads the released keys under which an older build prints an outcome.
+//! The plans that an older build accepts, and the keys under which it prints an outcome.
 
 use crate::runner::deliveries::{Delivery, Times};
-use groundhog_sim::metrics::{EFFECT_PREFIX, MAIL_TAKING, RECOVERY, REFUSED_MESSAGES};
+use groundhog_sim::internal::metrics::{EFFECT_PREFIX, RECOVERY};
+use groundhog_sim::metrics::{MAIL_TAKING, REFUSED_MESSAGES};
+use groundhog_sim::plan::Plan;
 use std::collections::BTreeMap;
 
 /// The columns of a fault's effect that count undelivered messages.
@@ -64,5 +66,44 @@ impl Times {
             }
         }
         Self(times)
+    }
+}
+
+/// The closest plan for the build that has printed `version`, if that would reject `plan`.
+pub fn plan_for_version(plan: &Plan, version: &str) -> Option<Plan> {
+    const LAST_WITHOUT_CREATION_MARKER: u64 = 13;
+    let patch: u64 = version.split_whitespace().find_map(|word| word.strip_prefix("0.1."))?.parse().ok()?;
+    if patch <= LAST_WITHOUT_CREATION_MARKER { plan.without_creation_marker() } else { None }
+}
+
+#[cfg(all(test, feature = "builtin"))]
+mod tests {
+    use super::*;
+    use serde_json::Value;
+    use std::collections::BTreeSet;
+
+    fn crash_rules(plan: &Plan) -> BTreeSet<String> {
+        let plan: Value = serde_json::to_value(plan).unwrap();
+        plan["groundhog_crashes"].as_object().unwrap().keys().cloned().collect()
+    }
+
+    #[test]
+    fn the_last_release_gets_only_the_crash_rules_that_it_knows() {
+        let known = [
+            "sector_versions",
+            "page_prefixes",
+            "fsync_needs_change",
+            "waits_for_restart",
+            "recent_replays",
+            "journal_fence",
+            "store_note",
+            "triggers",
+        ];
+        let is_known = |rule: &String| known.contains(&rule.as_str());
+        let plan = crate::input::targets::find("starter", &[]).unwrap().remove(0).plan(0, &[]);
+        assert!(!crash_rules(&plan).iter().all(is_known));
+        let adapted = plan_for_version(&plan, "groundhog 0.1.13 (madsim executor)").unwrap();
+        assert!(crash_rules(&adapted).iter().all(is_known));
+        assert!(plan_for_version(&plan, "groundhog 0.1.14 (madsim executor)").is_none());
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use groundhog_engine::host::disk::{
     DirectoryEntry, DiskAnswer, DiskPath, DiskRequest, EntryKind, FileHandle,
 };
-use groundhog_engine::store::name::{FileName, is_note};
+use groundhog_engine::internal::store::name::{FileName, is_note};
 
 struct NoteFile {
     /// `None` once it has been removed or replaced.

@@ -1,11 +1,11 @@
 //! Writes and reads facts that the nightly history stores inside names.
 //!
-//! The released file format cannot gain fields. A failure's name (`what`) therefore also lists the injected
+//! A failure's name (`what`) also lists the injected
 //! bugs, as in `NAME with BUG`, and a metric's key also identifies its unit.
 
 use crate::format::{count, duration, measurement};
 use crate::history::{RecordedFailure, ScenarioResults};
-use groundhog_sim::latency::LADDER;
+use groundhog_sim::internal::latency::LADDER;
 
 /// Separates a failure's name from each injected bug that was enabled.
 const BUG_SEPARATOR: &str = " with ";
@@ -65,7 +65,6 @@ const REQUIRED_PREFIX: &str = "required ";
 const THRESHOLD_PREFIX: &str = "threshold of ";
 
 /// The unit of a requirement. The history stores integers, so all but times are in thousandths.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum RequiredUnit {
     Nanoseconds,
@@ -106,13 +105,11 @@ pub(crate) fn requirement_of(key: &str) -> Option<(&str, RequiredUnit, String)> 
 }
 
 /// The name of a metric for people. A threshold has none, because its requirement shows it.
-#[doc(hidden)]
 pub fn metric_label(key: &str) -> Option<&str> {
     (!key.starts_with(THRESHOLD_PREFIX)).then(|| requirement_of(key).map_or(key, |(text, ..)| text))
 }
 
 impl ScenarioResults {
-    #[doc(hidden)]
     pub fn record_requirement(&mut self, text: &str, unit: RequiredUnit, value: f64, threshold: f64) {
         let scale = if unit == RequiredUnit::Nanoseconds { 1.0 } else { 1e3 };
         for (prefix, number) in [(REQUIRED_PREFIX, value), (THRESHOLD_PREFIX, threshold)] {
@@ -122,7 +119,6 @@ impl ScenarioResults {
     }
 
     /// Whether a metric comes from the scenario as it is written, so that other nights can be compared with it.
-    #[doc(hidden)]
     pub fn is_comparable(&self, key: &str) -> bool {
         self.figures.contains_key(FIXED_SEEDS)
             || key.starts_with("baseline ")
