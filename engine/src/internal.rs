@@ -39,6 +39,7 @@ pub mod host {
     }
 }
 
+#[cfg(feature = "signature-memo")]
 pub mod identity {
     pub mod memo {
         pub use crate::identity::memo::enable_on_this_thread;
@@ -131,13 +132,6 @@ pub mod streams {
         pub use crate::streams::record::{
             CUSTODY_MAX_ENTRIES, CustodyEntry, KEY_MAX_BYTES, RecordError, SHARED_SNAPSHOT_KEY, Stored,
             decode, encode_receiver, encode_sender, parse_storage_key, storage_key,
-        };
-    }
-
-    pub mod references {
-        pub use crate::streams::references::{
-            Answer, DELIVERY_BOUND_MS, DelegationDigest, RECEIVED_MAX, ReceivedReferences, Resolution,
-            Resolver, SENT_MAX, SentReferences,
         };
     }
 }

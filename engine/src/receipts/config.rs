@@ -20,7 +20,6 @@ pub struct ReceiptsConfig {
     /// A message is taken while fewer than this many wait for their receipt or their handler. If a few senders
     /// have filled that backlog, the others have a reserve of up to half as many more. All
     /// [claimed](super::Sender::Claimed) senders count as one.
-    #[serde(skip)]
     pub max_backlog: usize,
     /// How long the sender of an introduction waits for the receipt of one attempt.
     pub introduction_window_ms: u64,

@@ -22,7 +22,7 @@ pub mod node;
 pub mod payload;
 pub mod quota;
 pub(crate) mod record;
-pub(crate) mod references;
+pub mod references;
 pub mod slots;
 pub(crate) mod tables;
 pub mod transaction;

@@ -10,7 +10,7 @@ mod alert;
 pub(crate) mod commit;
 pub(crate) mod encode;
 
-pub(crate) use alert::Alert;
+pub use alert::Alert;
 pub(crate) use commit::CommitEvent;
 pub(crate) use encode::{Encode, Event, number};
 

@@ -49,7 +49,12 @@ pub enum FrameError {
     Undecodable(#[from] DecodeError),
     /// It refers to a delegation that is not in the table.
     #[error("{}: {miss}", proof.id())]
-    ReferenceMiss { proof: Proof, miss: Miss },
+    ReferenceMiss {
+        /// The proof whose delegation is missing.
+        proof: Proof,
+        /// Why it is missing.
+        miss: Miss,
+    },
 }
 
 impl SentReferences {

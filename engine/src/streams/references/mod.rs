@@ -88,7 +88,12 @@ impl fmt::Display for DelegationDigest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Slot {
     /// The delegation itself. `stamp` is the send time by the sender's clock, which the receiver only echoes.
-    Inline { delegation: Delegation, stamp: MonotonicNs },
+    Inline {
+        /// The whole delegation.
+        delegation: Delegation,
+        /// The time of the send on the sender's clock.
+        stamp: MonotonicNs,
+    },
     /// The digest of a delegation in the receiver's table.
     Reference(DelegationDigest),
 }

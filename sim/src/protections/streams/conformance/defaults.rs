@@ -9,9 +9,9 @@ use crate::protections::streams::model::specified;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::signing::Crypto;
 use groundhog_engine::identity::{Did, NetworkId, delegation};
-use groundhog_engine::internal::streams::references;
 use groundhog_engine::store::{self, StoreConfig};
 use groundhog_engine::streams::chunks::{self, ReassemblyLimits};
+use groundhog_engine::streams::references;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_engine::streams::{Storage, StreamsConfig, inbox, lanes, transaction};
 

@@ -8,7 +8,7 @@
 use super::prelude::*;
 use super::signals::Answers;
 use crate::protections::streams::conformance::references::ResolverModel;
-use groundhog_engine::internal::streams::references::{Answer, Resolution, Resolver};
+use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use smallvec::smallvec;
 
 /// A frame that the resolver holds back after a miss instead of dropping it. Only an injected bug does that.

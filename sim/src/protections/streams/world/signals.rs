@@ -11,8 +11,8 @@ use super::prelude::*;
 use crate::ledger::causes::Queue;
 use crate::plan::LinkFault;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
-use groundhog_engine::internal::streams::references::Answer as ReferenceAnswer;
 use groundhog_engine::streams::lanes::TransferId;
+use groundhog_engine::streams::references::Answer as ReferenceAnswer;
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]

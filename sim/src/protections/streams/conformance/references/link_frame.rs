@@ -9,7 +9,7 @@
 //! | Reference | 1, digest |
 
 use crate::protections::streams::conformance::verification::wire::sha256;
-use groundhog_engine::internal::streams::references::DelegationDigest;
+use groundhog_engine::streams::references::DelegationDigest;
 use groundhog_engine::units::MonotonicNs;
 
 pub const MARKER: &[u8] = b"GROUNDHOG-LINK";

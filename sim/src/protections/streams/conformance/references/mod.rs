@@ -12,7 +12,7 @@ pub use receiver::ResolverModel;
 pub use sender::CheckedSentReferences;
 
 use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::internal::streams::references::DelegationDigest;
+use groundhog_engine::streams::references::DelegationDigest;
 use groundhog_engine::units::MonotonicNs;
 
 /// Delegations by the time of their last use. Digests break ties.
@@ -57,9 +57,9 @@ mod tests {
     use groundhog_engine::identity::NetworkId;
     use groundhog_engine::identity::delegation::{Delegation, Signer};
     use groundhog_engine::identity::signing::Crypto;
-    use groundhog_engine::internal::streams::references::{Resolver, SentReferences};
     use groundhog_engine::streams::message::MessageKind;
     use groundhog_engine::streams::payload::Payload;
+    use groundhog_engine::streams::references::{Resolver, SentReferences};
     use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
     use groundhog_engine::units::{Sequence, WallMs};
 

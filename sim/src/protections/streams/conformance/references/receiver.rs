@@ -13,7 +13,7 @@ use crate::protections::streams::conformance::Auditor;
 use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::words::counted;
-use groundhog_engine::internal::streams::references::{Answer, DelegationDigest, Resolution, Resolver};
+use groundhog_engine::streams::references::{Answer, DelegationDigest, Resolution, Resolver};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 

@@ -9,8 +9,8 @@ use super::link_frame::{Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
-use groundhog_engine::internal::streams::references::{Answer, DelegationDigest, SentReferences};
 use groundhog_engine::streams::payload::Payload;
+use groundhog_engine::streams::references::{Answer, DelegationDigest, SentReferences};
 use groundhog_engine::units::MonotonicNs;
 use std::ops::Deref;
 

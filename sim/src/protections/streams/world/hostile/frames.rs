@@ -6,10 +6,10 @@
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::namespace::NamespacePayload;
 use bytes::Bytes;
-use groundhog_engine::internal::streams::references::SentReferences;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::{LINK_FRAME_MARKER, PAYLOAD_MARKER};
+use groundhog_engine::streams::references::SentReferences;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 
 const ACCOUNT_BYTES: usize = 20;

@@ -7,9 +7,9 @@
 use super::HostilePeer;
 use crate::protections::streams::world::sending::SendingSide;
 use groundhog_engine::identity::delegation::Delegation;
-use groundhog_engine::internal::streams::references::{Answer, DelegationDigest};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::TransferId;
+use groundhog_engine::streams::references::{Answer, DelegationDigest};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 
