@@ -14,15 +14,15 @@ use std::cmp::Reverse;
 pub enum Exit {
     /// All requested checks ran and passed.
     Passed,
+    /// Nothing was checked.
+    NothingChecked,
+    /// A check could not be judged, a limit of time, polls or memory was hit, or the command was interrupted.
+    #[default]
+    Incomplete,
     /// A coverage point was not reached, or an injected bug not detected.
     Uncovered,
     /// A metric missed its threshold.
     Slow,
-    /// Nothing was checked.
-    NothingChecked,
-    /// A limit of time, polls or memory was hit, or the command was interrupted.
-    #[default]
-    Incomplete,
     /// An argument or input file is invalid, or an output file could not be written.
     Wrong,
     /// An invariant was violated.
@@ -289,10 +289,10 @@ mod tests {
     fn exits_are_ordered_by_severity_and_have_fixed_codes_and_verdicts() {
         let worst_last = [
             (Exit::Passed, 0, "PASSED"),
-            (Exit::Uncovered, 6, "FAILED"),
-            (Exit::Slow, 5, "FAILED"),
             (Exit::NothingChecked, 3, "NOTHING CHECKED"),
             (Exit::Incomplete, 3, "INCOMPLETE"),
+            (Exit::Uncovered, 6, "FAILED"),
+            (Exit::Slow, 5, "FAILED"),
             (Exit::Wrong, 2, "INCOMPLETE"),
             (Exit::Broken, 1, "FAILED"),
             (Exit::NotDeterministic, 4, "FAILED"),
@@ -351,9 +351,9 @@ mod tests {
         let failures = [Exit::Broken, Exit::Uncovered, Exit::Incomplete].map(failure);
         assert_eq!((exit(&failures), exit(&[])), (Exit::Broken, Exit::Passed));
         let text = block(&failures, 80, false);
-        // The order is `Uncovered`, `Incomplete`, `Broken`. The first and the last both print as `FAILED`.
+        // The order is `Incomplete`, `Uncovered`, `Broken`.
         let headings: Vec<&str> = text.lines().filter(|line| !line.starts_with(' ')).collect();
-        assert!(headings[1].starts_with("INCOMPLETE") && headings[2].starts_with("FAILED"), "{text}");
+        assert!(headings[0].starts_with("INCOMPLETE") && headings[2].starts_with("FAILED"), "{text}");
     }
 
     #[test]

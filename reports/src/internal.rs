@@ -32,7 +32,7 @@ pub mod input {
 }
 
 pub mod requirement {
-    pub use crate::requirement::{Charted, RequirementResult};
+    pub use crate::requirement::{Charted, RequirementResult, Standing};
 }
 
 pub mod sizing {

@@ -7,6 +7,7 @@
 use crate::failure::{Failure, block, exit, known_block};
 use crate::format::reserve_unique_name;
 use crate::report::Report;
+use crate::requirement::Standing;
 use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::text::replace_invalid_xml_characters;
 use maud::html;
@@ -19,10 +20,10 @@ const WIDTH: usize = 100;
 /// XML cannot hold ANSI escape sequences.
 const USE_COLOUR: bool = false;
 
-/// A scenario, or another group of checks.
-struct Group<'r> {
+/// A scenario, a requirement, or another group of checks.
+struct Group {
     class: &'static str,
-    name: &'r str,
+    name: String,
     has_passed: bool,
     time_ms: u128,
 }
@@ -35,7 +36,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
     let mut taken_names = BTreeSet::new();
     let (passed, others): (Vec<_>, Vec<_>) = groups(report).into_iter().partition(|group| group.has_passed);
     let passed = Vec::from_iter(
-        passed.iter().map(|group| (reserve_unique_name(&mut taken_names, group.name.to_owned()), group)),
+        passed.iter().map(|group| (reserve_unique_name(&mut taken_names, group.name.clone()), group)),
     );
     let mut causes = Vec::new();
     for failure in report.failures.iter().chain(&unfinished) {
@@ -90,21 +91,26 @@ fn unfinished_command(report: &Report<'_>) -> Option<Failure> {
     is_interim.then(|| Failure::new(report.exit, "the command", description))
 }
 
-fn groups<'r>(report: &Report<'r>) -> Vec<Group<'r>> {
+fn groups(report: &Report<'_>) -> Vec<Group> {
     let mut groups = Vec::new();
     for (index, part) in report.parts.iter().enumerate() {
         let time_ms = report.part_times.get(index).map_or(0, Duration::as_millis);
         let has_passed = part.row_verdict() == RowVerdict::PASSED;
-        groups.push(Group { class: "groundhog", name: part.what, has_passed, time_ms });
+        groups.push(Group { class: "groundhog", name: part.what.to_owned(), has_passed, time_ms });
     }
     for (index, scenario) in report.scenarios.iter().enumerate() {
         let measured = report.scenario_times.get(index);
         groups.push(Group {
             class: "groundhog.scenario",
-            name: &scenario.totals.scenario,
+            name: scenario.totals.scenario.clone(),
             has_passed: scenario.row_verdict() == RowVerdict::PASSED,
             time_ms: measured.map_or_else(|| estimated_ms(report, scenario), Duration::as_millis),
         });
+    }
+    for result in report.requirements {
+        let name = format!("{} in {}", result.text, result.scenario);
+        let has_passed = result.standing == Standing::Met;
+        groups.push(Group { class: "groundhog.requirement", name, has_passed, time_ms: 0 });
     }
     groups
 }

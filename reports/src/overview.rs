@@ -10,7 +10,7 @@ use crate::sizing::Unit;
 use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{Counts, Measurements};
+use groundhog_sim::internal::metrics::{Counts, Loss, Measurements, Period};
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
     BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
@@ -76,7 +76,7 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     let measured = totals.measurements();
     // Only a built-in protection is known to report every act.
     let has_acted_once =
-        plan.protection.can_check_rest() && totals.intended > 0 && measured.duplicates() == 0;
+        plan.protection.can_check_rest() && totals.intended > 0 && totals.account.duplicates == 0;
     let mut text = if !totals.deviations.is_empty() {
         "every invariant held, apart from the excused violations below".to_owned()
     } else if has_acted_once {
@@ -104,11 +104,9 @@ pub(crate) fn undelivered(totals: &Totals) -> BTreeMap<&'static str, u64> {
     without_unsent(totals, totals.losses.clone())
 }
 
-/// Like [`undelivered`], by the finer reasons that the rest of a report uses, if the runs have recorded them all.
+/// Like [`undelivered`], by the finer reasons that the rest of a report uses.
 pub(crate) fn undelivered_by_reason(totals: &Totals) -> BTreeMap<&'static str, u64> {
-    let reasons = totals.measurements().undelivered_by_reason;
-    let is_complete = reasons.total() == totals.losses.values().sum::<u64>();
-    without_unsent(totals, if is_complete { reasons.iter().collect() } else { totals.losses.clone() })
+    without_unsent(totals, totals.account.by_reason(|_| true))
 }
 
 fn without_unsent(totals: &Totals, mut losses: BTreeMap<&'static str, u64>) -> BTreeMap<&'static str, u64> {
@@ -136,9 +134,9 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
     let external = Some(measured).filter(|_| tested(totals).is_external());
     let lines = [
         (THROUGHPUT, throughput(measured, totals.seeds)),
-        (REFUSED, counts_by_frequency(measured.refused.iter())),
+        (REFUSED, counts_by_frequency(totals.account.by_reason(Loss::is_refusal))),
         (AT_A_LIMIT, limits::describe_refusal(totals)),
-        ("delegations", expired_delegations(measured)),
+        ("delegations", expired_delegations(totals)),
         (BACKLOG, backlog(measured, totals.seeds)),
         ("bottleneck", stages::bottleneck(measured)),
         ("time spent", stages::time_spent(measured)),
@@ -199,6 +197,11 @@ pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String
         sentences
             .push(format!("Excludes {} with an intended wait.", counted(delivered - samples, "message")));
     }
+    let outside = totals.account.undelivered(|loss| loss.period != Period::Measured);
+    if id == STEADY_LATENCY && outside > 0 {
+        sentences
+            .push(format!("Excludes {} outside the measured time.", counted(outside, "undelivered message")));
+    }
     Some(if sentences.is_empty() { "No message is excluded.".to_owned() } else { sentences.join(" ") })
 }
 
@@ -239,10 +242,10 @@ fn throughput(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
 }
 
 /// Explains the delegations that expired without a fault.
-fn expired_delegations(measured: &Measurements<'_>) -> Option<String> {
+fn expired_delegations(totals: &Totals) -> Option<String> {
     let advice = "are a minute old when a run starts; to keep them valid, raise config.delegation_lifetime_ms \
                   above that minute plus the length of the run";
-    (measured.other_causes.of("delegation-expired") > 0).then(|| advice.to_owned())
+    totals.account.other_causes().contains_key("delegation-expired").then(|| advice.to_owned())
 }
 
 /// Each name with its count, most frequent first.

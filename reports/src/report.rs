@@ -1,7 +1,7 @@
 //! The input of all renderers.
 
 use crate::failure::{Exit, Failure};
-use crate::format::{count, counted, first_of};
+use crate::format::{count, counted};
 use crate::history::NightlyRun;
 use crate::requirement::RequirementResult;
 use crate::scenario_facts::{RowVerdict, ScenarioFacts};
@@ -43,7 +43,7 @@ pub struct Report<'a> {
     /// For a nightly run, its history, oldest first and ending with that run. The report takes its title and its
     /// trend from it.
     pub nights: &'a [NightlyRun],
-    /// The results of `--require`.
+    /// The result of each requirement.
     pub requirements: &'a [RequirementResult],
     /// The invariants whose failures describe a minimal case, and not the run that found them.
     pub shrunk_invariants: &'a [&'a str],
@@ -75,18 +75,6 @@ impl Report<'_> {
             0 => format!("{} of {seeds} passed", count(passed)),
             _ => format!("{seeds}: {} with a known failure, {} passed", count(known), count(passed)),
         }
-    }
-
-    /// The end of a headline, which names the scenarios in which most seeds had a known failure, if there are any.
-    pub(crate) fn describe_hardly_tested(&self) -> String {
-        let all_totals = self.scenarios.iter().map(|scenario| &scenario.totals);
-        let hardly_tested = all_totals.filter(|totals| totals.seeds_with_known_failure() > totals.seeds / 2);
-        let names = Vec::from_iter(hardly_tested.map(|totals| totals.scenario.as_str()));
-        if names.is_empty() {
-            return String::new();
-        }
-        let reason = "most seeds had a known failure, behind which a new one can pass";
-        format!("; hardly tested: {}, because {reason}", first_of(&names, 10))
     }
 }
 

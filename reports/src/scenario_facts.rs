@@ -1,7 +1,7 @@
 //! The results of one scenario, and the evaluation of its coverage targets.
 
 use crate::failure::Exit;
-use crate::format::count;
+use crate::format::{count, counted, first_of};
 use crate::totals::Totals;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,8 +115,31 @@ impl ScenarioFacts {
 
     /// The result of all seeds, including coverage.
     pub fn exit(&self) -> Exit {
-        let exit = self.totals.exit();
+        let mut exit = self.totals.exit();
+        if self.totals.setup.unjudged_seeds > 0 || !self.doubts().is_empty() {
+            exit = exit.max(Exit::Incomplete);
+        }
         if self.missed().is_empty() { exit } else { exit.max(Exit::Uncovered) }
+    }
+
+    /// Why these seeds do not test what their scenario asks for, even if none has a new failure.
+    pub fn doubts(&self) -> Vec<String> {
+        let Totals { seeds, setup, .. } = &self.totals;
+        let mut doubts = Vec::new();
+        let unstruck = setup.script.iter().filter(|(_, (_, has_struck))| !has_struck);
+        let entries = Vec::from_iter(unstruck.map(|(index, (kind, _))| format!("script.{index} ({kind})")));
+        if !entries.is_empty() {
+            doubts
+                .push(format!("{} struck in no seed; check the time and the target", first_of(&entries, 3)));
+        }
+        if setup.known_violations > seeds / 2 {
+            doubts.push(format!(
+                "hardly tested, because {} of {} had a known violation, behind which a new one can pass; fix that first",
+                count(setup.known_violations),
+                counted(*seeds, "seed")
+            ));
+        }
+        doubts
     }
 
     pub(crate) fn row_verdict(&self) -> RowVerdict {

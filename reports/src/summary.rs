@@ -5,6 +5,7 @@ use crate::VERSION;
 use crate::failure::{Exit, Failure};
 use crate::format::hex;
 use crate::report::{Part, Report};
+use crate::requirement::RequirementResult;
 use crate::scenario_facts::{PointRate, ScenarioFacts};
 use crate::totals::Totals;
 use crate::untested;
@@ -30,6 +31,8 @@ struct Summary<'a> {
     failures: &'a [Failure],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     known_failures: &'a [Failure],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    requirements: &'a [RequirementResult],
     verdict: Exit,
     exit_code: u8,
     #[serde(flatten)]
@@ -117,6 +120,7 @@ pub fn summary(report: &Report<'_>) -> String {
         real_ms: u64::try_from(report.real.as_millis()).unwrap_or(u64::MAX),
         failures,
         known_failures,
+        requirements: report.requirements,
         verdict: exit,
         exit_code: exit.code(),
         body,

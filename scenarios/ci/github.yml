@@ -55,9 +55,12 @@ jobs:
       # The run number gives all shards the same seeds, even after midnight or in a rerun, and gives each run new ones.
       - env:
           ACCEPT: ${{ inputs.failures }}
+          # The folder of your own baselines, if you have any.
+          BASELINES: ""
         run: |
           groundhog nightly --for 28m --from ${{ github.run_number }}00000000 --history history.jsonl ${ACCEPT:+--accept "$ACCEPT"} --write-list list.json
           [ ! -e last-green/groundhog ] || set -- --with last-green/groundhog
+          [ -z "$BASELINES" ] || set -- "$@" --baselines "$BASELINES"
           exec groundhog nightly --list list.json --shard ${{ matrix.shard }}/2 --out shards/${{ matrix.shard }} "$@"
       - uses: actions/upload-artifact@v7
         if: always()

@@ -8,6 +8,7 @@
 # It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), COMMIT (that of the image; HEAD of this script's checkout), and each pod's JOBS (4) and MEMORY (10Gi).
 # A quarter of that is --max-memory, which must allow 600 MiB for each job. Set ACCEPT for the one night after an intended change.
+# BASELINES is the folder of your own baselines, relative to the volume.
 set -u
 image=${IMAGE:?name the container image}
 duration=${TIME:-6h}
@@ -39,6 +40,7 @@ submit() {
 }
 
 mkdir -p runs && mkdir "runs/$run" &&
+  { [ -z "${BASELINES:-}" ] || cp -R "$BASELINES" "runs/$run/baselines"; } &&
   groundhog nightly --for "$duration" --history history.jsonl ${commit:+--commit "$commit"} ${ACCEPT:+--accept "$ACCEPT"} \
     --write-list "runs/$run/list.json" &&
   submit &&

@@ -44,6 +44,7 @@ spec:
               trap 'kill -TERM $!; wait $!; exit 143' TERM
               [ "$JOB_COMPLETION_INDEX" != 0 ] || cp "$(command -v groundhog)" runs/@RUN@/groundhog
               [ ! -e last-green/groundhog ] || set -- --with last-green/groundhog
+              [ ! -e runs/@RUN@/baselines ] || set -- "$@" --baselines runs/@RUN@/baselines
               groundhog nightly --for "@TIME@" --list runs/@RUN@/list.json --shard auto/4 --jobs "@JOBS@" \
                 --max-memory $((MEMORY_MIB / 4)) --out "runs/@RUN@/shards/$JOB_COMPLETION_INDEX" "$@" &
               wait $!

@@ -8,7 +8,7 @@
 # It keeps the executable of the last run that passed in last-green/, so that only new failures fail a run.
 # Settings: TIME (6h), SHARDS (4), SCENARIOS (all), COMMIT (HEAD of this script's checkout), SBATCH_TIMELIMIT (TIME plus
 # 15 minutes) and SBATCH_MEM_PER_NODE (10G). A quarter of that is --max-memory, which must allow 600 MiB for each CPU.
-# Set ACCEPT for the one night after an intended change.
+# Set BASELINES to the folder of your own, and ACCEPT for the one night after an intended change.
 #SBATCH --job-name=groundhog
 #SBATCH --cpus-per-task=4
 #SBATCH --mem=10G
@@ -20,7 +20,7 @@ PATH="$HOME/.cargo/bin:$PATH"
 
 # Slurm's variables describe only the submitted tasks, so a rerun takes its settings from the run's folder.
 load_run() {
-  read -r shards duration <"$run/settings" && PATH="$(cd "$run/bin" && pwd):$PATH"
+  read -r shards duration baselines <"$run/settings" && PATH="$(cd "$run/bin" && pwd):$PATH"
 }
 
 # The list gives every task the same seeds, whenever it starts. The copy gives it the same build, even after an upgrade.
@@ -29,7 +29,7 @@ create_run() {
   commit=${COMMIT:-$(git -C "$(dirname "$(readlink -f "$0")")" rev-parse --verify --quiet HEAD 2>/dev/null)}
   mkdir -p runs && mkdir "$run" "$run/bin" &&
     cp "$(command -v groundhog)" "$run/bin/groundhog" &&
-    echo "${SHARDS:-4} ${TIME:-6h}" >"$run/settings" &&
+    printf '%s\n' "${SHARDS:-4} ${TIME:-6h} ${BASELINES:-}" >"$run/settings" &&
     load_run &&
     groundhog nightly --for "$duration" --history history.jsonl --write-list "$run/list.json" \
       ${commit:+--commit "$commit"} ${ACCEPT:+--accept "$ACCEPT"} ${SCENARIOS:-}
@@ -54,6 +54,7 @@ if [ -n "${SLURM_ARRAY_TASK_ID:-}" ]; then
   set -- --jobs "$SLURM_CPUS_PER_TASK"
   # A request for 0 means all of the node's memory.
   [ "${SLURM_MEM_PER_NODE:-0}" = 0 ] || set -- "$@" --max-memory $((SLURM_MEM_PER_NODE / 4))
+  [ -z "$baselines" ] || set -- "$@" --baselines "$baselines"
   [ ! -e last-green/groundhog ] || set -- "$@" --with last-green/groundhog
   exec groundhog nightly --for "$duration" --list "$run/list.json" --shard "$task/$shards" --out "$run/shards/$task" "$@"
 elif [ $# = 0 ]; then

@@ -49,7 +49,9 @@ pub mod external {
 }
 
 pub mod latency {
-    pub use crate::latency::{LADDER, Latency, Percentile, SAMPLES_ABOVE, allowed, percentile};
+    pub use crate::latency::{
+        LADDER, Latency, MAXIMUM, Percentile, SAMPLES_ABOVE, allowed, nearest_rank, percentile,
+    };
 }
 
 pub mod ledger {
@@ -86,15 +88,17 @@ pub mod metrics {
     pub use crate::metrics::effects::summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
     pub use crate::metrics::effects::unmet_entries::unmet_entries;
     pub use crate::metrics::estimate::{Estimate, TimeRange};
-    pub use crate::metrics::journey::{Failure, FailureKind};
+    pub use crate::metrics::journey::Failure;
     pub use crate::metrics::measurements::{
-        Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries, Warmup,
+        Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries,
     };
     pub use crate::metrics::record::{MessageLog, MessageRecord};
     pub use crate::metrics::slices::MAX_SLICES;
     pub use crate::metrics::stages::{Stage, StageTimes, TimeSpent};
+    pub use crate::outcome::account::{Account, FailureKind, Loss, Period, Share};
 
     pub mod stored {
+        pub use crate::metrics::stored::account::{OLDER_FIGURES, WARMUP};
         pub use crate::metrics::stored::{
             LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, is_cost, is_internal,
         };

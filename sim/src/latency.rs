@@ -119,18 +119,25 @@ pub const LADDER: [Percentile; 7] = [
     Percentile { per_100_000: 99_999, label: "p99.999" },
 ];
 
-/// Whether at least [`SAMPLES_ABOVE`] of `samples` are above the quantile `numerator / denominator`,
-/// so that reports may show it.
-pub fn allowed(samples: u64, numerator: u64, denominator: u64) -> bool {
-    assert!(numerator <= denominator && denominator > 0);
-    let samples_below = (u128::from(samples) * u128::from(numerator)).div_ceil(u128::from(denominator));
-    u128::from(samples) - samples_below >= u128::from(SAMPLES_ABOVE)
+/// The rank of the maximum, in the unit of [`Percentile::per_100_000`].
+pub const MAXIMUM: u32 = 100_000;
+
+/// Which of `samples` is a percentile, from 1 for the lowest.
+pub fn nearest_rank(samples: u64, per_100_000: u32) -> u64 {
+    (u128::from(samples) * u128::from(per_100_000)).div_ceil(MAXIMUM.into()) as u64
+}
+
+/// Whether at least [`SAMPLES_ABOVE`] of `samples` are above a percentile, so that reports may show it.
+pub fn allowed(samples: u64, per_100_000: u32) -> bool {
+    samples - nearest_rank(samples, per_100_000) >= SAMPLES_ABOVE
 }
 
 /// The value at `percentile`, or `None` if fewer than [`SAMPLES_ABOVE`] samples are above it.
 pub fn percentile(histogram: &Histogram<u64>, percentile: Percentile) -> Option<u64> {
-    allowed(histogram.len(), u64::from(percentile.per_100_000), 100_000)
-        .then(|| histogram.value_at_quantile(f64::from(percentile.per_100_000) / 100_000.0))
+    let samples = histogram.len();
+    // The library rounds the rank up, so half a sample less is safe from the errors of floats.
+    let quantile = (nearest_rank(samples, percentile.per_100_000) as f64 - 0.5) / samples as f64;
+    allowed(samples, percentile.per_100_000).then(|| histogram.value_at_quantile(quantile))
 }
 
 #[cfg(test)]
@@ -155,11 +162,7 @@ mod tests {
             (u64::MAX, 99_999, true),
         ];
         for (samples, per_100_000, is_allowed) in table {
-            assert_eq!(
-                allowed(samples, per_100_000, 100_000),
-                is_allowed,
-                "{samples} samples at {per_100_000}"
-            );
+            assert_eq!(allowed(samples, per_100_000), is_allowed, "{samples} samples at {per_100_000}");
         }
     }
 

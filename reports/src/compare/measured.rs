@@ -32,8 +32,12 @@ pub struct Measured {
     /// The scenario's own thresholds: the permitted increase between versions, in percent, by metric.
     #[serde(skip)]
     pub may_rise_percent: BTreeMap<String, u64>,
-    /// Metric values by key, in display order. A percentile with too few samples is null.
+    /// Metric values by key, in display order. A percentile with too few samples is null, and so is a metric that a
+    /// baseline cannot check.
     pub figures: Map<String, Value>,
+    /// The classes whose latency over the whole run includes a warm-up. A baseline does not record them.
+    #[serde(skip)]
+    pub(super) warmed_up_classes: Vec<String>,
     /// The checkpoints of a single run: a digest every 1,024 events. They show where two runs diverge.
     #[serde(skip)]
     pub checkpoints: Vec<[u8; 8]>,
@@ -159,6 +163,9 @@ impl Measured {
             let key = MetricKey::new(key);
             (key.is_in_baselines() || key.is_noise() || (key.is_stage() && *value != 0)) && !value.is_null()
         });
+        for key in self.too_noisy() {
+            baseline.figures.insert(key, Value::Null);
+        }
         serde_json::to_string_pretty(&baseline).expect("a baseline serializes to JSON") + "\n"
     }
 }

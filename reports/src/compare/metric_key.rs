@@ -9,7 +9,7 @@ use groundhog_sim::internal::latency::LADDER;
 use groundhog_sim::internal::metrics::{
     BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, RECOVERY, stored,
 };
-use groundhog_sim::metrics::{REFUSED_MESSAGES, THROUGHPUT};
+use groundhog_sim::metrics::{REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(crate) const UNCORRECTED: &str = "uncorrected";
@@ -17,6 +17,8 @@ pub(crate) const UNCORRECTED: &str = "uncorrected";
 /// The keys of the numbers of messages that were delivered, and that the workload tried to send.
 pub(crate) const DELIVERED_KEY: &str = "dispatched";
 pub(crate) const OFFERED_KEY: &str = "intended";
+
+pub(crate) const ACCOUNT: &str = "account";
 
 /// The first segment of the keys that hold a whole latency histogram.
 pub(crate) const DISTRIBUTION: &str = "groundhog-distribution";
@@ -62,8 +64,8 @@ impl<'a> MetricKey<'a> {
         match self.segments[..] {
             // A total such as `events` has one segment. Costs are counts of operations and bytes.
             [_] | [DISK_OPERATIONS | BYTES | CRYPTOGRAPHY | SKIP_REASONS, _] => true,
-            ["latency", .., UNCORRECTED, _] => false,
-            ["latency", ..] | [RECOVERY, _, "longest", "ns"] => true,
+            ["latency" | STEADY_LATENCY, .., UNCORRECTED, _] => false,
+            ["latency" | STEADY_LATENCY, ..] | [RECOVERY, _, "longest", "ns"] => true,
             // Injected bugs, violations and losses.
             _ => self.is_omitted_when_zero(),
         }
@@ -128,6 +130,7 @@ impl<'a> MetricKey<'a> {
         match self.segments[..] {
             // These restate the delivered messages, a latency or a setting.
             [DELIVERED_KEY | OFFERED_KEY | "lost" | "arrived"] | [THROUGHPUT | "verdicts", _] => true,
+            [ACCOUNT, ..] => true,
             [.., "samples" | "min_ns" | "limit"] | [.., UNCORRECTED | "production", _] => true,
             // These describe the test, and not the protection.
             ["events" | "simulated_ns"] | [CHECKED | SKIPPED | UNSERVED | "coverage", ..] => true,

@@ -226,11 +226,6 @@ impl Comparison<'_> {
         let mut blocks = vec![
             self.changes(width, is_verbose),
             self.incomparable_scenarios(width),
-            if is_verbose {
-                self.noise_table(width)
-            } else {
-                paragraph(&self.noise_sentence().unwrap_or_default(), width)
-            },
             paragraph(&conclusion, width),
         ];
         blocks.retain(|block| !block.trim().is_empty());
@@ -257,7 +252,6 @@ impl Comparison<'_> {
             "scenarios": scenarios,
             "only_one_side": self.unmatched_scenarios,
             "slowdowns": self.slowdowns(),
-            "too_noisy": self.noisy_metrics(),
         })
     }
 }

@@ -4,10 +4,7 @@
 //! side they were infinitely late. Both sides are therefore compared at the same rank among the offered messages.
 
 use super::Measured;
-use groundhog_sim::internal::latency::LADDER;
-
-/// The percentile of the maximum, in parts per 100,000.
-const MAXIMUM: u32 = 100_000;
+use groundhog_sim::internal::latency::{LADDER, MAXIMUM, nearest_rank};
 
 pub(super) const APPROXIMATE_NOTE: &str =
     "the second side delivered more and has no readable histograms, so the rise is an estimate";
@@ -27,17 +24,12 @@ pub(super) fn comparable_samples(before: &Measured, after: &Measured, class: &st
     (0 < rescued && rescued < samples).then(|| samples - rescued)
 }
 
-/// The rank of a percentile among `samples`, from 1.
-fn rank_of(per_100_000: u32, samples: u64) -> u64 {
-    (u128::from(samples) * u128::from(per_100_000)).div_ceil(MAXIMUM.into()) as u64
-}
-
 impl Measured {
     /// The percentile or maximum with this label among the fastest `samples` of a class.
     pub(super) fn latency_of_fastest(&self, class: &str, label: &str, samples: u64) -> Option<u64> {
         let percentile =
             LADDER.iter().find(|step| step.label == label).map_or(MAXIMUM, |step| step.per_100_000);
-        let mut rank = rank_of(percentile, samples);
+        let mut rank = nearest_rank(samples, percentile);
         let Some(buckets) = self.distribution(class) else {
             return self.nearest_percentile(class, rank);
         };
@@ -57,7 +49,7 @@ impl Measured {
             LADDER.iter().map(|step| (step.label, step.per_100_000)).chain([("min", 0), ("max", MAXIMUM)]);
         let by_distance = steps.filter_map(|(label, percentile)| {
             let latency_ns = self.latency_ns(class, label)?;
-            Some((rank_of(percentile, samples).abs_diff(rank), latency_ns))
+            Some((nearest_rank(samples, percentile).abs_diff(rank), latency_ns))
         });
         by_distance.min().map(|(_, latency_ns)| latency_ns)
     }

@@ -188,7 +188,7 @@ impl<'a> ScenarioPair<'a> {
 
     /// The comparable values of a metric, if it is a percentile or the maximum of a latency on both sides.
     pub(super) fn latency<'s>(&self, metric: &'s Pair<'s>) -> Option<LatencyPair<'s>> {
-        if !self.has_same_seeds {
+        if !self.has_same_seeds || self.includes_warmup(metric) {
             return None;
         }
         let label = self.percentile_label(metric)?;
@@ -199,6 +199,14 @@ impl<'a> ScenarioPair<'a> {
             after_ns = self.after.latency_of_fastest(&class, label, samples)?;
         }
         Some(LatencyPair { metric, before_ns, after_ns, among_fastest })
+    }
+
+    /// Whether a latency mixes the warm-up with the measured time, which both sides also have by itself.
+    fn includes_warmup(&self, metric: &Pair<'_>) -> bool {
+        let ["latency", class] = metric.key().parent()[..] else { return false };
+        let sides = [self.before, self.after];
+        sides.iter().any(|side| side.warmed_up_classes.iter().any(|other| other == class))
+            && sides.iter().all(|side| side.has_steady_latency())
     }
 
     /// Which stage explains the change of a latency, if both sides have recorded their stages.
@@ -251,6 +259,9 @@ fn pair_metrics<'a>(before: &'a Measured, after: &'a Measured) -> Vec<Pair<'a>> 
     let removed_keys = before.figures.keys().filter(|key| !after.figures.contains_key(*key));
     let mut pairs = Vec::new();
     for key in after.figures.keys().chain(removed_keys) {
+        if before.has_left_out(key) || after.has_left_out(key) {
+            continue;
+        }
         let decoded = MetricKey::new(key);
         if decoded.is_in_baselines()
             || !(involves_baseline || decoded.is_distribution() || decoded.is_stage())

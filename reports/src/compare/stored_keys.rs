@@ -6,15 +6,18 @@
 //! subset.
 
 use super::metric_key::{
-    DELIVERED_KEY, DISTRIBUTION, MetricKey, NOISE, OFFERED_KEY, REPETITIONS, UNCORRECTED,
+    ACCOUNT, DELIVERED_KEY, DISTRIBUTION, MetricKey, NOISE, OFFERED_KEY, REPETITIONS, UNCORRECTED,
 };
+use super::thresholds::{READY, UNDELIVERED};
 use crate::compare::{COSTS, Cost, Measured, fields_of};
-use groundhog_sim::internal::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_sim::internal::metrics::stored::{
+    LOWER_BOUNDS, OLDER_FIGURES, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, WARMUP,
+};
 use groundhog_sim::internal::metrics::{
-    EFFECT_PREFIX, Estimate, OTHER_CAUSES, RECOVERY, Throughput, TimeRange, TimeSpent,
+    EFFECT_PREFIX, Estimate, OTHER_CAUSES, Period, RECOVERY, Throughput, TimeRange, TimeSpent,
 };
 use groundhog_sim::internal::outcome::flatten;
-use groundhog_sim::metrics::THROUGHPUT;
+use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
 use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -27,7 +30,16 @@ const NON_METRIC_FIELDS: [&[&str]; 4] = [
     // The identity of a single run, and its list of violations.
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
     // Fields that `from_summary` reads separately, and lists that hold only text.
-    &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted", "not_tested"],
+    &[
+        "scenario",
+        "fingerprints",
+        "may_rise_percent",
+        "figures",
+        ACCOUNT,
+        "adjusted",
+        "not_tested",
+        "requirements",
+    ],
     // Values derived from the coverage counts.
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
@@ -36,7 +48,7 @@ const NON_METRIC_FIELDS: [&[&str]; 4] = [
 const FIRST_VIOLATION: &str = "first";
 
 impl Cost {
-    fn key(&self) -> String {
+    pub(super) fn key(&self) -> String {
         format!("{} {}", self.metric, self.count)
     }
 }
@@ -47,19 +59,23 @@ impl Measured {
         let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let mut metrics = Map::new();
         // Insertion order is display order. The summary's `figures` has the latencies, so it goes first.
-        for (id, metric) in fields_of(&summary["figures"]) {
+        for (id, metric) in
+            fields_of(&summary["figures"]).filter(|(id, _)| !OLDER_FIGURES.contains(&id.as_str()))
+        {
             insert_metric(id, metric, &mut metrics);
         }
         let is_metric = |name: &str| NON_METRIC_FIELDS.iter().all(|group| !group.contains(&name));
         for (name, value) in fields_of(summary).filter(|(name, _)| is_metric(name)) {
             insert_leaves(name, value, &mut metrics);
         }
+        insert_account(&summary[ACCOUNT], &mut metrics);
         Self {
             scenario: string(&summary["scenario"]),
             command: string(command),
             fingerprints: BTreeMap::deserialize(&summary["fingerprints"]).unwrap_or_default(),
             may_rise_percent: BTreeMap::deserialize(&summary["may_rise_percent"]).unwrap_or_default(),
             figures: metrics,
+            warmed_up_classes: warmed_up_classes(summary),
             ..Self::default()
         }
     }
@@ -86,7 +102,7 @@ impl Measured {
     }
 
     pub(crate) fn ready_ns(&self) -> Option<u64> {
-        self.number(&format!("{RECOVERY} 0 longest ns"))
+        self.number(&Self::key_of_limited(READY)?)
     }
 
     pub(crate) fn offered(&self) -> Option<u64> {
@@ -120,6 +136,25 @@ impl Measured {
         let is_kept = |key: MetricKey<'_>| key.is_in_baselines() && key.percentile_label().is_some();
         let kept = self.figures.iter().filter(move |(key, _)| is_kept(MetricKey::new(key)));
         kept.map(|(key, value)| (key.as_str(), value.as_u64()))
+    }
+
+    pub(crate) fn has_steady_latency(&self) -> bool {
+        self.figures.keys().any(|key| MetricKey::new(key).id() == STEADY_LATENCY)
+    }
+
+    /// Whether this is a baseline that has left out the value with this key, because it is too noisy to check.
+    pub(crate) fn has_left_out(&self, key: &str) -> bool {
+        self.is_baseline() && self.figures.get(key).is_some_and(Value::is_null)
+    }
+
+    /// The key of an entry of `limited_metrics`, unless other metrics need its value too.
+    pub(crate) fn key_of_limited(metric: &str) -> Option<String> {
+        match COSTS.iter().find(|cost| cost.threshold == metric) {
+            Some(cost) => Some(cost.key()),
+            None if metric == UNDELIVERED => None,
+            None if metric == READY => Some(format!("{RECOVERY} 0 longest ns")),
+            None => Some(metric.to_owned()),
+        }
     }
 
     pub(crate) fn throughput(&self) -> Option<Throughput> {
@@ -207,6 +242,32 @@ impl Measured {
     pub(crate) fn distribution(&self, class: &str) -> Option<&Vec<Value>> {
         self.figures.get(&format!("{DISTRIBUTION} {class}"))?.as_array()
     }
+}
+
+/// Inserts the counts of the account. Each of its rows is named by the words that it has.
+fn insert_account(account: &Value, metrics: &mut Map<String, Value>) {
+    for (field, value) in fields_of(account) {
+        let Some(rows) = value.as_array() else {
+            metrics.insert(format!("{ACCOUNT} {field}"), value.clone());
+            continue;
+        };
+        for row in rows {
+            let words = Vec::from_iter(fields_of(row).filter_map(|(_, word)| word.as_str()));
+            let mail = if row["is_mail"] == true { " mail" } else { "" };
+            metrics.insert(format!("{ACCOUNT} {field} {}{mail}", words.join(" ")), row["messages"].clone());
+        }
+    }
+}
+
+/// The classes that have messages in the warm-up. An older summary does not say which, so there it is all of them.
+fn warmed_up_classes(summary: &Value) -> Vec<String> {
+    let figures = &summary["figures"];
+    if figures[WARMUP].is_object() {
+        return fields_of(&figures["latency"]["latency"]).map(|(class, _)| class.clone()).collect();
+    }
+    let offers = summary[ACCOUNT]["offered"].as_array().into_iter().flatten();
+    let in_warmup = offers.filter(|offer| offer["period"] == json!(Period::WarmUp));
+    in_warmup.filter_map(|offer| Some(offer["class"].as_str()?.to_owned())).collect()
 }
 
 /// Inserts each leaf of `value` under `key` followed by the leaf's path.

@@ -5,6 +5,7 @@
 //! message, and the share of messages that were not delivered.
 
 use super::brief::delivery_row;
+use super::metric_key::MetricKey;
 use super::noise::describe_noise;
 use super::render::relative_change;
 use super::rescued::APPROXIMATE_NOTE;
@@ -29,7 +30,7 @@ pub(super) const UNDELIVERED: &str = "undelivered";
 const DEFAULT_UNDELIVERED_POINTS: u64 = 2;
 
 /// The threshold for the longest time from a restart until the node is ready, and its default.
-const READY: &str = "ready";
+pub(super) const READY: &str = "ready";
 const DEFAULT_READY_PERCENT: u64 = 50;
 
 /// A count that is compared per delivered message.
@@ -84,7 +85,10 @@ pub(super) struct Slowdown {
 impl Measured {
     /// Whether the costs that every run has were counted. Earlier releases did not count them.
     pub fn has_costs(&self) -> bool {
-        COSTS.iter().filter(|cost| cost.metric != CRYPTOGRAPHY).all(|cost| self.total_of(cost).is_some())
+        COSTS
+            .iter()
+            .filter(|cost| cost.metric != CRYPTOGRAPHY)
+            .all(|cost| self.figures.contains_key(&cost.key()))
     }
 
     /// The value of every metric that can have a threshold. Costs and the share of messages are in millionths.
@@ -116,7 +120,7 @@ pub(super) fn applicable_thresholds<'a>(before: &Measured, after: &'a Measured) 
     let mut thresholds: BTreeMap<&str, u64> = BTreeMap::new();
     // Skip the defaults if `before` has no costs at all. It is then from a release that had no defaults,
     // and that generated different crashes from the same seeds.
-    if COSTS.iter().any(|cost| before.total_of(cost).is_some()) {
+    if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
         thresholds.extend(DEFAULT_LATENCY_PERCENT);
         thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
         thresholds.extend([(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS), (READY, DEFAULT_READY_PERCENT)]);
@@ -232,7 +236,7 @@ impl ScenarioPair<'_> {
         Slowdown { severity, limited, failure, row }
     }
 
-    /// A failure for each latency threshold in the scenario file that cannot be checked. A single run has
+    /// A failure for each threshold in the scenario file that cannot be checked. A single run has
     /// none, because it is allowed to have too few samples.
     pub(super) fn unchecked_thresholds(&self, after: &Measured) -> Vec<Failure> {
         // Only the results of a single run include its plan.
@@ -240,16 +244,26 @@ impl ScenarioPair<'_> {
         if is_single_run {
             return Vec::new();
         }
-        latency_labels()
-            .filter(|label| after.may_rise_percent.contains_key(*label))
-            .filter(|label| self.latencies(label).next().is_none())
-            .map(|label| self.unchecked_percentile(label))
-            .collect()
+        let is_unchecked = |name: &&str| {
+            if latency_labels().any(|label| label == *name) {
+                self.latencies(name).next().is_none()
+            } else {
+                Measured::key_of_limited(name).is_some_and(|key| self.before.has_left_out(&key))
+            }
+        };
+        let stated = threshold_names().filter(|name| after.may_rise_percent.contains_key(*name));
+        stated.filter(is_unchecked).map(|name| self.unchecked_threshold(name)).collect()
     }
 
-    /// Explains why no message class has this percentile on both sides.
-    fn unchecked_percentile(&self, label: &str) -> Failure {
-        let description = if self.has_same_seeds {
+    fn unchecked_threshold(&self, label: &str) -> Failure {
+        let is_left_out = |key: &String| {
+            let is_own = MetricKey::new(key).percentile_label() == Some(label)
+                || Measured::key_of_limited(label).as_ref() == Some(key);
+            is_own && self.before.has_left_out(key)
+        };
+        let description = if self.before.figures.keys().any(is_left_out) {
+            "is too noisy to check; raise its threshold, or use more messages or fewer faults".to_owned()
+        } else if self.has_same_seeds {
             format!("too few messages arrived for a {label} on both sides; run more seeds")
         } else {
             DIFFERENT_SEEDS_MESSAGE.to_owned()

@@ -217,7 +217,7 @@ pub(crate) fn lines(totals: &Totals, effects: &[Effect<'_>], is_short: bool) -> 
     }
     if !effects.is_empty() {
         lines.extend(
-            counts_by_frequency(measured.other_causes.iter()).map(|reasons| (label(OTHER_CAUSES), reasons)),
+            counts_by_frequency(totals.account.other_causes()).map(|reasons| (label(OTHER_CAUSES), reasons)),
         );
     }
     lines.extend(lockout_remark(measured).map(|remark| (LOCKOUT.to_owned(), remark)));
@@ -288,7 +288,7 @@ fn flood_remark(totals: &Totals, measured: &Measurements<'_>) -> Option<String> 
         ));
     }
     // A larger flood would get no further.
-    if measured.other_causes.of(OVER_BUDGET) > 0 {
+    if totals.account.other_causes().contains_key(OVER_BUDGET) {
         return Some(format!(
             "attackers opened {}, and a store was over its budget (config.store_budget_bytes)",
             counted(opened, "stream")

@@ -193,7 +193,8 @@ pub struct FailurePeriod<'h> {
 
 impl<'h> FailurePeriod<'h> {
     /// Searches `nights`, oldest first, for the failure `name`. A commit counts as bad if any run of it had
-    /// the failure, because its other runs may just have missed a failing seed.
+    /// the failure, because its other runs may just have missed a failing seed. A run that left work undone
+    /// may have skipped the check, so it shows no good commit.
     pub fn find(nights: &'h [NightlyRun], name: &str) -> Option<Self> {
         let has_failure = |night: &NightlyRun| night.saw(name).is_some();
         let has_bad_commit = |night: &NightlyRun| {
@@ -201,8 +202,11 @@ impl<'h> FailurePeriod<'h> {
                 && nights.iter().any(|other| other.commit == night.commit && has_failure(other))
         };
         let last_failing = nights.iter().rposition(has_failure)?;
-        let last_good =
-            nights[..last_failing].iter().rposition(|night| !has_failure(night) && !has_bad_commit(night));
+        let is_good = |night: &NightlyRun| {
+            let has_finished = !night.failures.iter().any(RecordedFailure::is_unfinished_work);
+            has_finished && !has_failure(night) && !has_bad_commit(night)
+        };
+        let last_good = nights[..last_failing].iter().rposition(is_good);
         let after_last_good = &nights[last_good.map_or(0, |index| index + 1)..];
         let since = after_last_good.iter().find(|night| has_failure(night))?;
         Some(Self { last: &nights[last_failing], since, without: last_good.map(|index| &nights[index]) })
@@ -286,6 +290,13 @@ mod tests {
         with_known[6].1 = known;
         let [period] = KnownPeriod::find_all(&with_known)[..] else { panic!("one failure is known") };
         assert_eq!((period.since.short_commit(), period.last.short_commit()), ("c", "e"));
+    }
+
+    #[test]
+    fn a_night_with_unfinished_baselines_is_not_the_last_good_one() {
+        let nights = [night("a", &[]), night("b", &["baselines"]), night("c", &["slowdown"])];
+        let period = FailurePeriod::find(&nights, "slowdown").unwrap();
+        assert_eq!(period.without.map(NightlyRun::short_commit), Some("a"));
     }
 
     #[test]

@@ -29,7 +29,6 @@ pub(crate) fn comparison_page(
         header {
             h1 { (title) }
             (verdict_line(&exit.into(), &comparison.headline()))
-            @if let Some(noise) = comparison.noise_sentence() { p.note { (noise) } }
         }
         main {
             @for (pair, sides) in comparison.scenarios.iter().zip(sides) {

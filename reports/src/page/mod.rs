@@ -20,12 +20,12 @@ mod trends;
 
 use crate::VERSION;
 use crate::curves::Sizing;
-use crate::failure::{Exit, Failure, worst_first};
+use crate::failure::{Failure, worst_first};
 use crate::format::{counted, file_stem, hex, real, reserve_unique_name};
 use crate::history::NightlyRun;
 use crate::plot::{self, Charts};
 use crate::report::{Report, Run};
-use crate::requirement::RequirementResult;
+use crate::requirement::{RequirementResult, Standing};
 use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::sections::Section;
 use crate::totals::Totals;
@@ -51,12 +51,20 @@ type Chapter<'r> = (&'r str, Markup);
 
 /// Renders a report as HTML.
 pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], charts: &mut Charts) -> String {
-    let Report { timelines, nights, requirements, .. } = *report;
+    let Report { timelines, nights, .. } = *report;
+    // Known misses are listed elsewhere. A nightly run's table has only the misses, so that it fits on a screen.
+    let mut requirements = report.requirements.to_vec();
+    requirements.retain(|result| match result.standing {
+        Standing::Met => nights.is_empty(),
+        Standing::NotJudged | Standing::Missed => true,
+        Standing::Known | Standing::Invalid => false,
+    });
     if let [_] = report.scenarios {
-        charts.requirements = requirements.to_vec();
+        charts.requirements.clone_from(&requirements);
     }
     let title = nights.last().map_or_else(|| report_title(report), history::title);
-    let missed = requirements.iter().filter(|requirement| !requirement.is_met).count() as u64;
+    let missed =
+        requirements.iter().filter(|requirement| requirement.standing == Standing::Missed).count() as u64;
     let mut explanation = if missed > 0 {
         format!("{} missed; {}", counted(missed, "requirement"), explain_verdict(report))
     } else {
@@ -65,7 +73,6 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
     if !report.known.is_empty() {
         explanation += &format!("; {}", counted(report.known.len() as u64, "known failure"));
     }
-    explanation += &report.describe_hardly_tested();
     // The table of requirements has said all that their failures say, unless those have details.
     let is_listed = |failure: &Failure| {
         failure.details.is_empty() && requirements.iter().any(|requirement| requirement.text == failure.what)
@@ -97,7 +104,7 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
         header {
             h1 { (title) }
             (verdict_line(&report.exit.into(), &explanation))
-            @if !requirements.is_empty() { (requirements_table(requirements, report.scenarios.len() > 1)) }
+            @if !requirements.is_empty() { (requirements_table(&requirements, report.scenarios.len() > 1)) }
             @if !shrunk_failures.is_empty() { (minimal_cases(shrunk_failures, timelines, report.run.is_some())) }
             @match report.scenarios {
                 [] => {}
@@ -119,10 +126,9 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
 }
 
 fn requirements_table(requirements: &[RequirementResult], names_scenarios: bool) -> Markup {
-    let row = |RequirementResult { scenario, text, observed, is_met, .. }: &RequirementResult| {
+    let row = |RequirementResult { scenario, text, observed, standing, .. }: &RequirementResult| {
         let name = if names_scenarios { format!("{text} in {scenario}") } else { text.clone() };
-        let result = if *is_met { Exit::Passed } else { Exit::Slow };
-        vec![name.into(), observed.clone().into(), result.into()]
+        vec![name.into(), observed.clone().into(), standing.exit().into()]
     };
     let rows = Vec::from_iter(requirements.iter().map(row));
     html! { div.requirements { (table(&["requirement", "measured", "result"], &rows)) } }

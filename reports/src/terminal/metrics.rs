@@ -161,7 +161,7 @@ pub(crate) fn describe_messages(totals: &Totals) -> String {
         let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         text.push_str(&format!(", {} {why}", count(totals.unexplained)));
     }
-    let duplicates = totals.measurements().duplicates();
+    let duplicates = totals.account.duplicates;
     if duplicates > 0 {
         text.push_str(&format!("; {}", counted(duplicates, "duplicate")));
     }

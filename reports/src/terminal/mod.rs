@@ -106,10 +106,7 @@ fn campaign_summary(
     if !shows_metrics {
         writer.count_adjusted_scenarios(report);
     }
-    writer.finish(
-        report.exit,
-        &(describe_campaign_seeds(report) + &real_time_suffix(report) + &report.describe_hardly_tested()),
-    )
+    writer.finish(report.exit, &(describe_campaign_seeds(report) + &real_time_suffix(report)))
 }
 
 /// Describes how many seeds of one scenario passed, and how many delivered no message.

@@ -32,11 +32,7 @@ pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String
         }
     }
     writer.count_adjusted_scenarios(report);
-    let description = format!(
-        "nightly run{}{}; -v prints each scenario",
-        real_time_suffix(report),
-        report.describe_hardly_tested()
-    );
+    let description = format!("nightly run{}; -v prints each scenario", real_time_suffix(report));
     if report.failures.is_empty() {
         return writer.finish(report.exit, &description);
     }

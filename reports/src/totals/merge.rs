@@ -48,6 +48,7 @@ impl Totals {
         add_deviations(&mut self.deviations, other.deviations);
         add_counts(&mut self.coverage, &other.coverage);
         add_counts(&mut self.losses, &other.losses);
+        self.account.add(other.account);
         add_counts(&mut self.faults, &other.faults);
         self.add_figures(other.figures);
     }

@@ -10,7 +10,7 @@ mod single_run;
 
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{FaultSize, Measurements};
+use groundhog_sim::internal::metrics::{Account, FaultSize, Measurements};
 use groundhog_sim::internal::plan::swarm::{Level, PerKind};
 use groundhog_sim::internal::program::Survey;
 use groundhog_sim::internal::untested::Tested;
@@ -157,6 +157,10 @@ pub struct Totals {
     pub coverage: BTreeMap<&'static str, u64>,
     /// Messages lost, by cause.
     pub losses: BTreeMap<&'static str, u64>,
+    /// The messages in detail.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub account: Account,
     /// Faults that struck, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.
@@ -211,9 +215,7 @@ impl Totals {
     /// Whether the invariants had traffic to judge: a delivered message, admitted mail or, in a plan without honest
     /// messages, an attacker's.
     pub(crate) fn checked_traffic(&self) -> bool {
-        self.dispatched > 0
-            || self.measurements().admitted_mail > 0
-            || (self.intended == 0 && self.arrived > 0)
+        self.dispatched > 0 || self.account.admitted_mail > 0 || (self.intended == 0 && self.arrived > 0)
     }
 
     /// Each metric that is the use of a limit, with its id and its peak.

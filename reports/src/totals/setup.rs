@@ -3,6 +3,8 @@
 use super::Totals;
 use super::merge::add_counts;
 use groundhog_sim::figures::Shape;
+use groundhog_sim::internal::metrics::Account;
+use groundhog_sim::internal::metrics::stored::OLDER_FIGURES;
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;
@@ -22,6 +24,12 @@ pub struct Setup {
     pub(crate) shrunk_seeds: u64,
     /// How often those reached each coverage point.
     pub(crate) shrunk_coverage: BTreeMap<&'static str, u64>,
+    /// By index, the kind of each scripted fault, and whether it struck in any seed.
+    pub(crate) script: BTreeMap<u64, (String, bool)>,
+    /// The seeds whose violations an older build has too.
+    pub known_violations: u64,
+    /// The seeds that could not show whether a requirement of their scenario holds.
+    pub unjudged_seeds: u64,
 }
 
 impl Setup {
@@ -37,6 +45,11 @@ impl Setup {
         self.is_fixed_plan |= other.is_fixed_plan;
         self.has_scripted_flood |= other.has_scripted_flood;
         self.shrunk_seeds += other.shrunk_seeds;
+        self.known_violations += other.known_violations;
+        self.unjudged_seeds += other.unjudged_seeds;
+        for (index, (kind, has_struck)) in other.script {
+            self.script.entry(index).or_insert((kind, false)).1 |= has_struck;
+        }
         add_counts(&mut self.shrunk_coverage, &other.shrunk_coverage);
     }
 }
@@ -62,6 +75,20 @@ impl Totals {
     /// The number of seeds that ran with the scenario's own limits.
     pub const fn seeds_with_own_limits(&self) -> u64 {
         self.seeds.saturating_sub(self.setup.shrunk_seeds)
+    }
+
+    /// Builds the account from the figures, if the runs have kept none.
+    pub(super) fn complete_account(&mut self) {
+        if self.account.is_empty() {
+            let mut losses = self.losses.clone();
+            losses.insert("unexplained", self.unexplained);
+            self.account =
+                Account::of_counts(self.intended, &losses, |id| match &self.figures.get(id)?.figure.shape {
+                    Shape::Counts(counts) => Some(counts.clone()),
+                    _ => None,
+                });
+        }
+        self.figures.retain(|id, _| !OLDER_FIGURES.contains(id));
     }
 
     /// The shards of 0.1.13 and earlier hold the setup among their figures.
@@ -102,6 +129,7 @@ impl<'de: 'static> Deserialize<'de> for Totals {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut totals = Self::deserialize(deserializer)?;
         totals.move_setup_out_of_figures();
+        totals.complete_account();
         Ok(totals)
     }
 }

@@ -61,15 +61,18 @@ impl Totals {
             deviations: deviations_by_id(plan, outcome),
             coverage: outcome.coverage.clone(),
             losses: outcome.losses.clone(),
+            account: outcome.account.clone(),
             faults: faults_by_kind(plan, outcome),
             figures,
             setup: Setup {
                 protection: plan.protection.static_id(),
                 is_fixed_plan: plan.is_fixed,
                 has_scripted_flood: plan.has_scripted("flood"),
+                script: scripted_faults(plan, outcome),
                 ..Setup::default()
             },
         };
+        totals.complete_account();
         for adjustment in run_adjustments(plan, outcome) {
             adjustment.merge_into(&mut totals.setup.adjustments);
         }
@@ -95,6 +98,16 @@ impl FigureTotal {
         };
         Some(Self { figure: Figure { shape, ..*figure }, seed })
     }
+}
+
+/// By index, the kind of each entry of the script that is a fault or an attack, and whether it struck. A minimal case
+/// has lost the entries that its violation does not need.
+fn scripted_faults(plan: &Plan, outcome: &Outcome) -> BTreeMap<u64, (String, bool)> {
+    if !plan.has_script() || !outcome.has_passed() || plan.shows.is_some() {
+        return BTreeMap::new();
+    }
+    let entries = (0..).zip(plan.struck_entries(outcome)).filter(|(_, (kind, _))| *kind != "send");
+    entries.map(|(index, (kind, has_struck))| (index, (kind.to_owned(), has_struck))).collect()
 }
 
 /// The plan's adjustments, and more if planned faults or custody stalls never struck although the run completed.

@@ -214,14 +214,17 @@ fn a_slowdown_must_exceed_the_noise_of_a_stored_baseline_as_well_as_the_threshol
         let mut baseline = with(key, 100);
         assert!(!comparison_failures(&[baseline.clone()], &[with(key, tolerated)]).is_empty(), "{key}");
         baseline.record_noise(&repetitions.map(|value| with(key, value)).each_ref());
-        let stored = [serde_json::from_str(&baseline.baseline("first")).unwrap()];
+        // The noise of the flushes is exactly twice their threshold, and other metrics need the number of messages.
+        assert_eq!(baseline.too_noisy().contains(&key.to_owned()), key == latency, "{key}");
+        let mut stored: [Measured; 1] = [serde_json::from_str(&baseline.baseline("first")).unwrap()];
+        assert_eq!(stored[0].figures[key].is_null(), key == latency, "{key}");
+        assert!(last_line(&stored, &[with(key, 100)]).contains("Nothing differs"), "{key}");
+        // A baseline of an earlier release has kept it.
+        stored[0].figures.insert(key.to_owned(), 100.into());
         assert!(last_line(&stored, &[with(key, 100)]).contains("Nothing differs"), "{key}");
         assert!(comparison_failures(&stored, &[with(key, tolerated)]).is_empty(), "{key}");
         let failures = comparison_failures(&stored, &[with(key, too_much)]);
         assert!(failures[0].saw.ends_with(limit), "{failures:?}");
-        // The noise of the flushes is exactly twice their threshold.
-        let text = comparison_text(&stored, &[with(key, 100)], 200);
-        assert_eq!(text.contains("Too noisy to check:"), key != "disk-operations flushes", "{text}");
         if key == latency {
             let line = last_line(&stored, &[with(key, tolerated)]);
             assert!(line.starts_with("Within the thresholds plus 40.0 % for noise: "), "{line}");

@@ -4,6 +4,7 @@ use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
     with_run_report,
 };
+use groundhog_reports::internal::requirement::{RequirementResult, Standing};
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
 use groundhog_sim::figures::{Figure, Shape};
 use groundhog_sim::internal::plan::swarm::Level;
@@ -110,6 +111,7 @@ fn has_type(type_name: &Value, value: &Value) -> bool {
         "object" => value.is_object(),
         "array" => value.is_array(),
         "string" => value.is_string(),
+        "boolean" => value.is_boolean(),
         "null" => value.is_null(),
         "integer" => value.is_u64(),
         type_name => panic!("{type_name} is not read here"),
@@ -150,12 +152,15 @@ fn summaries() -> [String; 2] {
         vec![FaultSpan { fault: FaultId(0), kind: "power-failure", label, from: at, until: at }];
     let no_replays = Shape::Counts([("replays", 0)].into());
     outcome.figures.insert("tried", Figure::new("Attacks and faults tried", "times", no_replays));
-    let run = with_run_report(&plan, &outcome, &failures, summary);
+    let requirements = &[RequirementResult::new("crash-mid-batch", "p99<1s", "2 ms", Standing::Met)];
+    let run =
+        with_run_report(&plan, &outcome, &failures, |report| summary(&Report { requirements, ..*report }));
     let mut totals = Totals::new("crash-mid-batch");
     totals.add(run_totals(&plan, &outcome));
     totals.add(run_totals(&plan, &Outcome { cut: Some(Cut::Interrupted), ..passing_outcome(8) }));
     let campaign = Report {
         command: "groundhog run all",
+        requirements,
         real: Duration::ZERO,
         scenarios: &[scenario_facts(totals, coverage_targets())],
         parts: &[Part { what: "regression cases", passed: 56, of: 57, verdict: Exit::Broken }],

@@ -34,8 +34,8 @@ fn fuzz_samples<J: Judge>(samples: &[String]) {
             assert!(shared.contains(&word) || J::VERDICTS.contains(&word), "{word}");
         }
         let passed = diagnostics.exit() == Exit::Passed;
-        let reports_error = diagnostics.report().lines().any(|line| line.starts_with("error: "));
-        assert_eq!(passed, !reports_error);
+        let is_problem = |line: &str| line.starts_with("error: ") || line.starts_with("warning: ");
+        assert_eq!(passed, !diagnostics.report().lines().any(is_problem));
         if passed {
             assert!(
                 answers.iter().all(|answer| answer["verdict"] != "malformed" && answer["agrees"] != false)

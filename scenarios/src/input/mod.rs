@@ -7,6 +7,7 @@ pub mod durations;
 pub mod entries;
 #[cfg(test)]
 pub mod fuzz;
+pub mod invented_senders;
 pub mod keys;
 #[cfg_attr(not(feature = "builtin"), allow(dead_code, reason = "only `judge` uses all of it"))]
 pub mod logs;

@@ -15,7 +15,7 @@ use crate::runner::corpus::{self, Corpus, CorpusResults};
 use crate::runner::self_test;
 use crate::runner::self_test::{Case, Controls, SEEDS_FOR_RAREST_BUG, SelfTestConfig, test_bug};
 use crate::runner::simulate::RunSettings;
-use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
+use crate::runner::slowdowns::{self, FixedSeeds, Measurements, SLOWDOWN};
 use crate::runner::triage::Phase;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::internal::first_of;
@@ -190,8 +190,19 @@ impl BaselineChecks {
         comparable.retain(|measured| !measurements.violating.contains(&measured.scenario));
         comparable.retain(|measured| items.iter().any(|item| item.name == measured.scenario));
         let baselines = slowdowns::baselines_of(&comparable, targets, &worker.baselines);
-        slowdowns::note_noise(&baselines, &comparable);
         let (within_thresholds, mut failures) = slowdowns::judge(&baselines, &comparable, targets);
+        if let Some(older) = &worker.results.violations.older {
+            let mut slower =
+                comparable.iter().filter(|measured| !within_thresholds.contains(&measured.scenario));
+            let is_known = |measured| slowdowns::is_known(older, measured, targets, &worker.baselines);
+            if older.accepts(SLOWDOWN) || slower.all(is_known) {
+                worker
+                    .results
+                    .phases()
+                    .known
+                    .extend(failures.extract_if(.., |failure| failure.what == SLOWDOWN));
+            }
+        }
         let passed = within_thresholds.len() as u64;
         failures.extend(measurements.failures);
         // If a missing baseline is a failure, its scenario counts towards the total too.

@@ -53,7 +53,9 @@ fn derive_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     // Without a time limit nothing is skipped, so the backlog does not matter.
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
     let sweep_turn = history.next_sweep_turn().filter(|_| arguments.seeds.is_none());
-    let last_good_night = history.last_good_night(&targets);
+    let may_have_older_build = arguments.older.is_some() || arguments.write_list.is_some();
+    let last_good_night =
+        (arguments.history.is_some() && may_have_older_build).then(|| history.last_good_night(&targets));
     let past_runs = history.into_runs();
     if arguments.seeds.is_none() {
         shares = seed_list::weighted_by_failures(&targets, &past_runs);

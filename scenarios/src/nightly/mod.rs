@@ -227,11 +227,6 @@ fn older_build(arguments: &Arguments, spec: &NightlySpec) -> Result<Option<Older
             "--accept needs --with, because later runs know a failure only from an older build".into()
         );
     };
-    if spec.last_good_night.is_none() {
-        text::err(
-            "warning: until --history has a run that passed, a failure that an edit of a scenario causes counts as known\n",
-        );
-    }
     let mut older = OlderBuild::new(program, arguments.limits.run_time)?;
     older.last_good_night.clone_from(&spec.last_good_night);
     older.accepted.clone_from(&spec.accepted);

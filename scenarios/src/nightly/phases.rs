@@ -1,8 +1,8 @@
 //! Divides the time of a nightly run between its phases.
 //!
 //! The backlog of the previous run comes first, and may take the time of all phases up to the self-test. They
-//! then divide what it has left. Each must end by a fixed share of that time, so none can starve a later one.
-//! Unused time passes to the next.
+//! then divide what it has left. Each must end by a fixed share of that time, and unused time passes to the next. The
+//! phases that explore come last, so that they take no time from a baseline or a requirement.
 //!
 //! The phases with a fixed list of work are in `checks.rs`, `isolation.rs`, `sweeps.rs` and `real_costs.rs`, and
 //! those that use new seeds in `seeds.rs` and `deliveries.rs`.
@@ -34,8 +34,7 @@ use std::time::Duration;
 const PACE_END: u32 = 30;
 const CORPUS_END: u32 = 250;
 const FIRST_SEEDS_END: u32 = 500;
-const BASELINES_END: u32 = 700;
-const SELF_TEST_END: u32 = 870;
+const CHECKS_END: u32 = 870;
 const SEEDS_END: u32 = 970;
 const RUN_END: u32 = 1_000;
 
@@ -82,7 +81,7 @@ fn backlog_turns(backlog: &Backlog) -> Vec<(&str, Vec<&str>, u32)> {
     if backlog.skipped(FIRST_SEEDS) > 0 {
         turns.push((FIRST_SEEDS, backlog.names(FIRST_SEEDS), FIRST_SEEDS_END));
     }
-    turns.extend(backlog.by_phase().map(|(phase, names)| (phase, names, SELF_TEST_END)));
+    turns.extend(backlog.by_phase().map(|(phase, names)| (phase, names, CHECKS_END)));
     turns
 }
 
@@ -148,7 +147,7 @@ impl Worker<'_> {
         let mut sweeps = NamedChecks::new(self, sweeps::PHASE, swept_plans);
         let mut real_costs = NamedChecks::new(self, real_costs::PHASE, measured_protections);
 
-        let checks_end = self.deadline(SELF_TEST_END);
+        let checks_end = self.deadline(CHECKS_END);
         self.measure_pace_for_backlog(baselines.items());
         for (phase, names, end_per_mille) in backlog_turns(&self.backlog) {
             let turn = Turn { names: Some(&names), deadline: self.deadline(end_per_mille) };
@@ -167,18 +166,13 @@ impl Worker<'_> {
 
         let backlog_end = Instant::now().min(checks_end);
         let time_left = checks_end.saturating_duration_since(backlog_end);
-        let deadline = |per_mille: u32| backlog_end + time_left * per_mille / SELF_TEST_END;
+        let deadline = |per_mille: u32| backlog_end + time_left * per_mille / CHECKS_END;
         cases.run(self, Turn::of_the_rest(deadline(CORPUS_END)));
         let corpus_time = cases.report(self);
         self.run_short_first_seeds(deadline(FIRST_SEEDS_END));
-        let mut baselines_end = deadline(BASELINES_END);
-        if self.has_comparison_phase() {
-            let half_of_the_rest = || checks_end.saturating_duration_since(Instant::now()) / 2;
-            self.compare_deliveries(half_of_the_rest().min(self.time_limit * COMPARISON_SHARE / RUN_END));
-            baselines_end = baselines_end.max(Instant::now() + half_of_the_rest());
-        }
-        baselines.run(self, Turn::of_the_rest(baselines_end));
+        baselines.run(self, Turn::of_the_rest(checks_end));
         let baselines_time = baselines.report(self);
+        self.run_first_seeds_with_requirements(checks_end);
         self_test.run(self, Turn::of_the_rest(checks_end));
         let self_test_time = self_test.report(self);
         // Isolation, the sweeps and the real costs share the time of the self-test.
@@ -192,12 +186,15 @@ impl Worker<'_> {
         if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time) {
             self.results.phases().full_run_time = Some(estimate);
         }
+        let time_for = |share: u32| {
+            let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(Instant::now()) / 2;
+            half_of_the_rest.min(self.time_limit * share / RUN_END)
+        };
+        if self.has_comparison_phase() {
+            self.compare_deliveries(time_for(COMPARISON_SHARE));
+        }
         // Without a time limit, there is no share to take.
         if self.spec.seeds.is_none() {
-            let time_for = |share: u32| {
-                let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(Instant::now()) / 2;
-                half_of_the_rest.min(self.time_limit * share / RUN_END)
-            };
             self.make_random_calls(time_for(RANDOM_CALLS_SHARE));
             self.sweep_cases(
                 &swept_cases,
@@ -255,18 +252,16 @@ impl Worker<'_> {
         let phases = [
             (corpus?, CORPUS_END),
             (pace.time_for(&first_seeds)?, FIRST_SEEDS_END),
-            (baselines?, BASELINES_END),
-            (self_test?, SELF_TEST_END),
+            (baselines?, CHECKS_END),
+            (self_test?, CHECKS_END),
             (pace.time_for(&long_seeds)?, SEEDS_END),
         ];
         let mut elapsed = Duration::ZERO;
         // The estimate is shown only if the present limit was too short.
         let mut limit = self.time_limit * 5 / 4;
         for (time, end_per_mille) in phases {
-            let follows_comparison = self.has_comparison_phase() && end_per_mille > FIRST_SEEDS_END;
-            let compared_per_mille = if follows_comparison { COMPARISON_SHARE } else { 0 };
             elapsed += time;
-            limit = limit.max(elapsed * RUN_END / (end_per_mille - compared_per_mille));
+            limit = limit.max(elapsed * RUN_END / end_per_mille);
         }
         Some(limit)
     }
@@ -314,6 +309,6 @@ mod tests {
         backlog.set(FIRST_SEEDS, vec!["scenario".to_owned()]);
         let turns = backlog_turns(&backlog);
         assert_eq!(turns[0], (FIRST_SEEDS, vec!["scenario"], FIRST_SEEDS_END));
-        assert_eq!(turns[1], (SELF_TEST, vec!["bug"], SELF_TEST_END));
+        assert_eq!(turns[1], (SELF_TEST, vec!["bug"], CHECKS_END));
     }
 }

@@ -65,6 +65,13 @@ impl Worker<'_> {
         self.run_first_seeds(short_items.collect(), deadline);
     }
 
+    /// Runs one seed of each long scenario whose requirements no seed has checked yet.
+    pub fn run_first_seeds_with_requirements(&self, deadline: Instant) {
+        let mut items = self.first_seed_items();
+        items.retain(|item| !self.results.seeds.targets[item.target].requirements.of_each_seed.is_empty());
+        self.run_first_seeds(self.pace().that_fit(items, deadline), deadline);
+    }
+
     /// Runs one seed of each scenario of `turn`, which the previous run did not get to.
     pub fn run_skipped_first_seeds(&self, turn: Turn<'_>) {
         let items = turn.take(&mut self.first_seed_items(), |item| &item.name);

@@ -306,7 +306,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
     monitor
         .enforce_limits(&on_forced_exit, || reruns::write_failure_reports(&results, &run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());
-    if !summary_options.json && matches!(exit, Exit::Passed | Exit::Slow) {
+    if !summary_options.json && stop_reason.is_none() && exit <= Exit::Slow {
         for requirement in met_requirements {
             let indent = "met ".len();
             text::out(&format!("met {}\n", text::wrapped(&requirement, text::width(), indent)));

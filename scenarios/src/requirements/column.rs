@@ -320,7 +320,11 @@ impl Column {
 
     /// `None` for a count that stayed at zero, and for a time that these runs lack.
     pub fn measurement<'m>(&self, metrics: &'m Metrics) -> Option<&'m Measurement> {
-        metrics.measurement(&self.name)
+        let measurement = metrics.measurement(&self.name)?;
+        // Only the measured time has a rate of deliveries to keep up.
+        let is_per_period =
+            self.unit == Unit::Percent || (self.unit == Unit::PerSecond && self.name != "delivered");
+        Some(measurement.worst_period.as_deref().filter(|_| is_per_period).unwrap_or(measurement))
     }
 
     pub fn scope(&self, metrics: &Metrics) -> Option<ScopeFacts> {
@@ -334,7 +338,7 @@ impl Column {
     /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a
     /// value look better.
     pub fn is_whole_run_ratio(&self) -> bool {
-        // These cover only the measured time, as do the latencies `p50`, `p99` and so on.
+        // These cover one period at a time, as do the latencies `p50`, `p99` and so on.
         const MEASURED_TIME_METRICS: [&str; 7] =
             ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];
         let base_name = self.name.split('.').next().unwrap_or_default();

@@ -5,6 +5,7 @@ use super::metrics::Metrics;
 use super::requirement::{Check, Requirement, Side};
 use super::scope::ScopedTotal;
 use groundhog_reports::Totals;
+use groundhog_reports::internal::requirement::Standing;
 use groundhog_sim::internal::metrics::RECOVERY;
 use groundhog_sim::internal::program::Survey;
 use groundhog_sim::internal::words::{count, counted};
@@ -14,19 +15,24 @@ const NEVER_COUNTED: &str = "never counted";
 /// What some runs have shown about one requirement. It is displayed as `3.2 ms (30 messages)`.
 #[derive(Clone, Debug)]
 pub struct Judgement {
-    pub is_met: bool,
-    /// What is compared with the threshold. `None` if there was nothing to measure, which is a miss.
+    pub standing: Standing,
+    /// What is compared with the threshold. `None` if there was nothing to measure.
     pub value: Option<f64>,
     /// The value for people, without the name of its metric.
     pub observed: String,
     /// What the value covers, and what a reader must know to interpret it.
     pub notes: Vec<String>,
+    /// Why it is not judged although the value meets it, as a clause with a remedy.
+    doubt: Option<String>,
 }
 
 impl std::fmt::Display for Judgement {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(&self.observed)?;
-        if self.notes.is_empty() { Ok(()) } else { write!(formatter, " ({})", self.notes.join("; ")) }
+        if !self.notes.is_empty() {
+            write!(formatter, " ({})", self.notes.join("; "))?;
+        }
+        self.doubt.iter().try_for_each(|doubt| write!(formatter, ", but not judged: {doubt}"))
     }
 }
 
@@ -35,12 +41,13 @@ pub fn judge_seed(
     requirements: &[Requirement],
     totals: &Totals,
     scoped: &[ScopedTotal],
+    find_doubt: impl Fn(&Check, &Metrics) -> Option<String>,
 ) -> Vec<Result<Judgement, String>> {
     let metrics = Metrics::with_scoped(totals, scoped);
     let is_absent =
         |metric: &Selector| metrics.get(&metric.name).is_none() && metric.may_appear_later(&[&metrics]);
     let judge = |requirement: &Requirement| match requirement.resolve(&[&metrics]) {
-        Ok(check) => Ok(Judgement::of(&check, &metrics, 1)),
+        Ok(check) => Ok(Judgement::of(&check, &metrics, 1).unless(|| find_doubt(&check, &metrics))),
         Err(_) if is_absent(&requirement.metric) => Ok(Judgement::of_absent(requirement)),
         Err(why) => Err(why),
     };
@@ -56,7 +63,11 @@ impl Judgement {
         let mut notes = Vec::new();
         // A survey makes its own runs.
         if value.is_some() && !check.requirement.needs_survey() {
-            let mut covered = counted(metrics.messages_covered(column.measurement(metrics)), "message");
+            let measurement = column.measurement(metrics);
+            let mut covered = counted(metrics.messages_covered(measurement), "message");
+            if let Some(period) = measurement.and_then(|measurement| measurement.period) {
+                covered = format!("{covered} {}", period.phrase());
+            }
             if seeds > 1 {
                 covered = format!("{} seeds, {covered}", count(seeds));
                 if column.aggregate == Aggregate::Mean {
@@ -65,16 +76,24 @@ impl Judgement {
             }
             notes.push(covered);
         }
-        if check.untraced_doubt(metrics).is_some() {
-            observed += " or more";
-        }
         if let Some(others @ 1..) = column.scope(metrics).map(|scope| scope.other_outcomes) {
             notes.push(format!("{} undelivered in other ways", count(others)));
         }
         if value.is_some() {
             notes.extend(remark(column, metrics).map(str::to_owned));
         }
-        Self { is_met: check.holds(metrics), value, observed, notes }
+        let standing = value.map_or(Standing::NotJudged, |_| met_if(check.holds(metrics)));
+        Self { standing, value, observed, notes, doubt: None }.unless(|| check.untraced_doubt(metrics))
+    }
+
+    /// Withdraws a pass if there is a reason to doubt it. A miss stands.
+    pub fn unless(self, find_doubt: impl FnOnce() -> Option<String>) -> Self {
+        if self.standing == Standing::Met
+            && let Some(doubt) = find_doubt()
+        {
+            return Self { standing: Standing::NotJudged, doubt: Some(doubt), ..self };
+        }
+        self
     }
 
     /// A number that grows as the value gets worse for `requirement`.
@@ -89,11 +108,17 @@ impl Judgement {
     /// For a seed without the fault or attack that a metric measures. A count is then zero, and a time has no samples.
     fn of_absent(requirement: &Requirement) -> Self {
         let notes = vec![NEVER_COUNTED.to_owned()];
-        if requirement.metric.unit == Some(Unit::Nanoseconds) {
-            return Self { is_met: false, value: None, observed: "no samples".to_owned(), notes };
-        }
-        Self { is_met: requirement.accepts(0.0), value: Some(0.0), observed: "0".to_owned(), notes }
+        let (standing, value, observed) = if requirement.metric.unit == Some(Unit::Nanoseconds) {
+            (Standing::NotJudged, None, "no samples")
+        } else {
+            (met_if(requirement.accepts(0.0)), Some(0.0), "0")
+        };
+        Self { standing, value, observed: observed.to_owned(), notes, doubt: None }
     }
+}
+
+const fn met_if(holds: bool) -> Standing {
+    if holds { Standing::Met } else { Standing::Missed }
 }
 
 /// What a reader must know to interpret the value of a metric.
@@ -136,11 +161,11 @@ impl WorstSeeds {
             return;
         }
         self.0.resize(requirements.len(), None);
-        let judgements = judge_seed(requirements, totals, scoped);
+        let judgements = judge_seed(requirements, totals, scoped, |_, _| None);
         for ((requirement, judgement), worst) in requirements.iter().zip(judgements).zip(&mut self.0) {
             // Only all seeds together can show that a metric is unknown or has nothing to measure.
             let Ok(judgement @ Judgement { value: Some(_), .. }) = judgement else { continue };
-            let badness = |judgement: &Judgement| (!judgement.is_met, judgement.badness(requirement));
+            let badness = |judgement: &Judgement| (judgement.standing, judgement.badness(requirement));
             if worst.as_ref().is_none_or(|(_, worst)| badness(&judgement) > badness(worst)) {
                 *worst = Some((seed, judgement));
             }

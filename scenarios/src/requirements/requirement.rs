@@ -349,7 +349,12 @@ impl Check {
     /// Whether one bad seed can violate the requirement, so that an average over seeds cannot show that it
     /// holds.
     pub fn is_worst_case(&self) -> bool {
-        self.requirement.is_of_each_seed || self.is_absolute()
+        self.is_of_each_seed() || self.is_absolute()
+    }
+
+    /// Whether seeds are judged one by one. Only shares, rates and percentiles can be pooled.
+    pub const fn is_of_each_seed(&self) -> bool {
+        self.requirement.is_of_each_seed || self.column.is_total
     }
 
     /// Whether one bad moment can violate the requirement, however long the run is.

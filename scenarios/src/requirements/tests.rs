@@ -49,7 +49,9 @@ fn compare_scopes(plan: &Plan) -> (Vec<String>, usize) {
         }
     }
     // Without a scope, these are measured from the records too, so the run's own counts stand for them.
-    let outcomes = Removal::COUNTS.into_iter().zip(outcome.measurements().outcomes);
+    let outcomes = Removal::COUNTS
+        .into_iter()
+        .map(|name| (name, outcome.account.undelivered(|loss| loss.outcome.id() == name)));
     expected.extend(
         outcomes
             .filter(|(name, _)| everything(name).is_some())

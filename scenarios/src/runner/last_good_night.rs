@@ -77,7 +77,11 @@ impl LastGoodNight {
 
     /// Whether it would have generated the same plan.
     pub fn has_plan(&self, plan: &Plan) -> bool {
-        !self.changed.contains_key(&plan.scenario) && plan.bugs.iter().all(|id| self.has_bug(id))
+        self.has_scenario(&plan.scenario) && plan.bugs.iter().all(|id| self.has_bug(id))
+    }
+
+    pub fn has_scenario(&self, name: &str) -> bool {
+        !self.changed.contains_key(name)
     }
 
     fn has_bug(&self, id: &str) -> bool {

@@ -20,7 +20,9 @@ impl Delivery {
         let mut untaken = 0;
         for (key, value) in values {
             if let Some(reason) = key.strip_prefix("lost by ").or(key.strip_prefix(&refusal_prefix)) {
-                *reasons.entry(reason.to_owned()).or_default() += number(key)?;
+                // Some reasons are also causes of loss.
+                let messages = reasons.entry(reason.to_owned()).or_default();
+                *messages = number(key)?.max(*messages);
             } else if let Some(path) = key.strip_prefix(&effect_prefix)
                 && let Some((kind, column)) = path.split_once(" table columns ")
                 && UNDELIVERED_COLUMNS.contains(&value.as_str())

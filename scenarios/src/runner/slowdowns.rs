@@ -9,6 +9,7 @@ use crate::process::invocation::{command, passed_options, quote};
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use crate::runner::baselines::Baselines;
+use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::{Tally, TargetResults};
@@ -24,6 +25,9 @@ use std::sync::Mutex;
 
 /// The name of this check's phase in a nightly run.
 pub const PART: &str = "baselines";
+
+/// The name of the one failure for all slowdowns.
+pub const SLOWDOWN: &str = "slowdown";
 
 /// The most slowdowns or scenarios that one failure names.
 const MAX_LISTED: usize = 3;
@@ -155,8 +159,6 @@ pub fn baseline_seeds(
 ) -> (Vec<FixedSeeds>, Option<Failure>) {
     let mut with_baseline = Vec::new();
     let mut missing = Vec::new();
-    // Scenarios whose baseline does not record the flushes, writes and bytes.
-    let mut without_costs = Vec::new();
     for index in selected {
         let target = &targets[*index];
         let Some(baseline) = baselines.for_target(target) else {
@@ -164,15 +166,6 @@ pub fn baseline_seeds(
             continue;
         };
         with_baseline.push((*index, baseline));
-        if !baseline.has_costs() {
-            without_costs.push(target.scenario_name());
-        }
-    }
-    if !without_costs.is_empty() {
-        let names = first_of(&without_costs, MAX_LISTED);
-        text::err(format_args!(
-            "note: no default threshold applies to {names}, whose baseline lacks flushes, writes and bytes; update it\n"
-        ));
     }
     with_baseline.sort_by_key(|(_, baseline)| baseline.events());
     let seeds =
@@ -205,12 +198,11 @@ pub fn baselines_of(finished: &[Measured], targets: &[Target], baselines: &Basel
     targets.iter().filter(is_measured).filter_map(|target| baselines.for_target(target)).cloned().collect()
 }
 
-/// Names the metrics that `baselines` are too noisy to check against the thresholds of `current`.
-pub fn note_noise(baselines: &[Measured], current: &[Measured]) {
-    let (comparison, _threshold_failures) = compare(baselines, current);
-    if let Some(sentence) = comparison.noise_sentence() {
-        text::err(format_args!("note: {sentence}\n"));
-    }
+/// Whether the last good night had this slowdown too: its build gives the same scenario results that are no better.
+pub fn is_known(older: &OlderBuild, current: &Measured, targets: &[Target], baselines: &Baselines) -> bool {
+    let target = targets.iter().find(|target| target.scenario_name() == current.scenario);
+    let earlier = target.and_then(|target| older.update_baseline(target, baselines.for_target(target)?));
+    earlier.is_some_and(|earlier| compare(&earlier, std::slice::from_ref(current)).1.is_empty())
 }
 
 /// Returns the names of the scenarios that are within their thresholds, and the failures. All slowdowns form one
@@ -233,7 +225,7 @@ pub fn judge(
     if !slower.is_empty() {
         let thresholds = counted(slowdowns.len() as u64, "threshold");
         let description = format!("{thresholds} exceeded in {}", counted(slower.len() as u64, "scenario"));
-        let mut failure = Failure::new(Exit::Slow, "slowdown", description);
+        let mut failure = Failure::new(Exit::Slow, SLOWDOWN, description);
         // `compare` lists the worst slowdown first.
         for (label, slowdown) in ["worst", "second", "third"].into_iter().zip(&slowdowns) {
             let Failure { what: subject, saw: change, .. } = slowdown;
@@ -254,6 +246,14 @@ pub fn judge(
             command(["baseline", "check"].into_iter().chain(names)) + &passed_options(&["baselines"]);
         failures
             .push(Failure { keep: Some(update_command(&slower)), ..failure.repeat(with_program(repeat)) });
+    }
+    for baseline in baselines.iter().filter(|baseline| !baseline.has_costs()) {
+        let description = "its baseline lacks flushes, writes and bytes, so no default threshold applies";
+        let target =
+            Vec::from_iter(targets.iter().filter(|target| target.scenario_name() == baseline.scenario));
+        let keep = Some(update_command(&target));
+        failures
+            .push(Failure { keep, ..Failure::new(Exit::NothingChecked, &baseline.scenario, description) });
     }
     let mut within: Vec<String> = current.iter().map(|measured| measured.scenario.clone()).collect();
     within.retain(|name| slower.iter().all(|target| target.scenario_name() != name));

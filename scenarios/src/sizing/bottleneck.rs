@@ -2,7 +2,6 @@
 //!
 //! This is the `binding limit` line of `size`.
 
-use super::limit::refusing;
 use super::relief::busy_resources;
 use super::trials::{SearchTrials, Trial, Verdict};
 use crate::requirements::column::Unit;
@@ -27,7 +26,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     let full = full_limits(trial, checks, trials);
     let refusal = most_frequent(metrics, "refused-messages.");
     // Some limits have no gauge, or refuse a message that does not fit before they are quite full.
-    let limit = refusing(trial.scenario.protection.all_limits(), metrics);
+    let limit = metrics.binding_limit(trial.scenario.protection.all_limits());
     if !full.is_empty() {
         text += &format!(" Full: {}.", full.join(", "));
     } else if let Some(limit) = limit {
@@ -70,8 +69,8 @@ pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Opt
     let mut limits = better.scenario.protection.all_limits();
     // Any overload fills a lane, so only an experiment can blame its window.
     limits.retain(|limit| limit.name != LANE_WINDOW);
-    let refusal = refusing(limits.clone(), &better.metrics)?;
-    let is_main_reason = 2.0 * refusal.amount > undelivered(better);
+    let refusal = better.metrics.binding_limit(limits.clone())?;
+    let is_main_reason = 2 * refusal.amount > better.metrics.account.undelivered(|_| true);
     // If the ends fail for different reasons, a value between them may pass.
     let binds_everywhere = is_limit_with_room || worse.metrics.lost_share(refusal.reason) > 0.0;
     let sets_mail = [MAIL.mails.path, MAIL.origins.path].contains(&varied);

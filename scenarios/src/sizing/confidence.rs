@@ -376,8 +376,12 @@ mod tests {
     fn assess(requirement: &str, lost: &[u64], method: Method) -> Assessment {
         let metrics = |lost: &[u64]| {
             let seeds = lost.len() as u64;
-            let dispatched = 1_000 * seeds - lost.iter().sum::<u64>();
-            Metrics::of(&Totals { seeds, intended: 1_000 * seeds, dispatched, ..Totals::new("test") })
+            let account = groundhog_sim::internal::metrics::Account::of_counts(
+                1_000 * seeds,
+                &[("lost", lost.iter().sum())].into(),
+                |_| None,
+            );
+            Metrics::of(&Totals { seeds, intended: 1_000 * seeds, account, ..Totals::new("test") })
         };
         let pooled = metrics(lost);
         let check = Requirement::parse(requirement).unwrap().resolve(&[&pooled]).unwrap();

@@ -4,8 +4,7 @@ use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::levels::{History, Series};
-use groundhog_sim::internal::protection::{Content, Facts, LimitRefusal, Zero};
-use groundhog_sim::metrics::Gauge;
+use groundhog_sim::internal::protection::{Content, Facts, Zero};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::{Limit, Usage};
 
@@ -229,11 +228,6 @@ pub fn find_mut<'l>(limits: &'l mut [SizedLimit], path: &str) -> Option<&'l mut 
 /// The table that has a record for each remembered sender, if the protection has one.
 pub fn sender_table(limits: &[SizedLimit]) -> Option<&SizedLimit> {
     limits.iter().find(|limit| limit.facts.content == Content::Senders)
-}
-
-/// Which of the `limits` has cost the highest share of the messages.
-pub fn refusing(limits: Vec<Limit>, metrics: &Metrics) -> Option<LimitRefusal<f64>> {
-    LimitRefusal::find(limits, |reason| metrics.lost_share(reason), |gauge: Gauge| metrics.use_of(gauge.id()))
 }
 
 pub fn with_headroom(peak: u64) -> u64 {

@@ -20,7 +20,6 @@ mod ending;
 mod evidence;
 mod experiment;
 mod html_report;
-mod invented_senders;
 mod levels;
 mod limit;
 mod long_run;

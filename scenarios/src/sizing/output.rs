@@ -61,6 +61,8 @@ impl<'a> Results<'a> {
                 }
                 _ => {}
             }
+            failures
+                .extend(answer.doubts.iter().map(|doubt| Failure::new(Exit::Incomplete, "question", doubt)));
             searches.push((search, answer));
         }
         Self { experiment, checks, columns, searches, failures }

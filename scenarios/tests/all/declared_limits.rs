@@ -101,7 +101,7 @@ fn omissions(protection: Protected, limit: &Limit) -> Vec<String> {
         _ => limit.name,
     };
     let in_size = match limit.usage() {
-        Usage::Unsized => size["warnings"].to_string(),
+        Usage::Unsized => size["failures"].to_string(),
         _ => format!("{excess} {}", size["settings"]),
     };
     let mut outputs = vec![

@@ -60,7 +60,7 @@ fn damage_quarantines_peers_and_crashes_do_not() {
 #[test]
 fn only_the_journal_serves_more_messages_than_nfs_serves_flushes() {
     let trial =
-        "run guard-stores --set traffic.rate_per_s=400 --set traffic.duration_ms=1000 --require p99<100ms";
+        "run guard-stores --set traffic.rate_per_s=400 --set traffic.duration_ms=2000 --require p99<100ms";
     run(&format!("{trial} --set guard.store=journal --no-shrink"), exit::SUCCESS);
     run(&format!("{trial} --set guard.store=files --no-shrink"), exit::METRIC_MISSED);
 }

@@ -94,7 +94,11 @@ fn extra_fields_get_one_note_unless_strict() {
 fn an_extra_field_that_may_be_misspelled_is_a_warning() {
     let misspelled = judge(&["guard"], &log_with_field(r#""obsreved": "accept""#));
     assert_eq!(answer_fields(&misspelled, "verdict"), VERDICTS);
-    assert_reports_once(&misspelled, exit::SUCCESS, "line 1: ignored `obsreved`; did you mean `observed`?");
+    assert_reports_once(
+        &misspelled,
+        exit::INCOMPLETE,
+        "line 1: ignored `obsreved`; did you mean `observed`?",
+    );
     // One record has both fields, so they are different ones.
     let log = log_with_field(r#""observer": "a""#).replace("42", r#"42, "observed": true"#);
     let output = judge(&["guard"], &log);
@@ -139,8 +143,10 @@ fn suspicious_times_get_one_warning_even_in_a_summary() {
         (LOG.replace("1000}", "1766620000}"), "`stamp_ms` looks like Unix time in seconds"),
         (LOG.replace("1000}", "1766620000000000}"), "`stamp_ms` looks like Unix time in microseconds"),
     ] {
-        assert_reports_once(&judge(&["guard"], &log), exit::SUCCESS, warning);
-        assert_reports_once(&judge(&["guard", "--summary"], &log), exit::SUCCESS, warning);
+        // A clock that steps back is judged as such.
+        let code = if warning.contains("runs backwards") { exit::SUCCESS } else { exit::INCOMPLETE };
+        assert_reports_once(&judge(&["guard"], &log), code, warning);
+        assert_reports_once(&judge(&["guard", "--summary"], &log), code, warning);
     }
     // Neither Unix milliseconds nor a clock that has counted from the start of the log for 30 days is
     // suspicious.
@@ -331,12 +337,12 @@ fn fields_can_be_renamed_or_nested() {
     );
     assert_reports_once(
         &judge(&["guard", "--field", "regime=shown"], LOG),
-        exit::SUCCESS,
+        exit::INCOMPLETE,
         "no record has `shown`",
     );
     assert_reports_once(
         &judge(&["guard", "--field", "Max-Peers=limit"], LOG),
-        exit::SUCCESS,
+        exit::INCOMPLETE,
         "no record has `limit`",
     );
     for (mapping, advice) in [

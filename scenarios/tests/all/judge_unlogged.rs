@@ -26,12 +26,16 @@ fn the_refusal_of_an_unlogged_admission_is_unexplained() {
         [("guard", "floor"), ("streams", "replay"), ("streams", "false"), ("guard", "denied")]
     {
         let output = judge_after_kill(protection, 1_000, &[(2, 1_001, refusal), (3, 3_000, "accept")]);
-        assert_reports_once(&output, exit::SUCCESS, "the log does not explain 1 observed verdict");
+        assert_reports_once(&output, exit::INCOMPLETE, "the log does not explain 1 observed verdict");
         assert_eq!(json!(answer_fields(&output, "agrees")), json!([true, null, null, true]));
         assert_eq!(json!(answer_fields(&output, "unexplained")), json!([null, null, true, null]));
     }
     // The sender's clock is 2 s ahead.
-    assert_reports_once(&judge_after_kill("guard", 3_000, &[(2, 3_001, "floor")]), exit::SUCCESS, "explain");
+    assert_reports_once(
+        &judge_after_kill("guard", 3_000, &[(2, 3_001, "floor")]),
+        exit::INCOMPLETE,
+        "explain",
+    );
 }
 
 #[test]

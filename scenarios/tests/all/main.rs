@@ -1,6 +1,7 @@
 //! Integration tests, most of which run the command as a process. They share one binary because each binary
 //! takes seconds to link.
 
+mod account;
 mod all_faults;
 mod applied_settings;
 mod bench_admissions;
@@ -47,6 +48,7 @@ mod nightly_history;
 mod nightly_known;
 mod nightly_recovery;
 mod nightly_usage;
+mod not_judged;
 mod other_files;
 mod output_errors;
 mod output_formats;

@@ -48,7 +48,8 @@ fn a_plan_that_is_not_clearly_worse_is_only_counted() {
     ] {
         let folder = tempfile::tempdir().unwrap();
         set_up(folder.path(), edit);
-        assert_exit(&nightly(folder.path(), "small.toml --seeds 1"), exit::SUCCESS, counts);
+        let code = if counts.starts_with("compared") { exit::SUCCESS } else { exit::INCOMPLETE };
+        assert_exit(&nightly(folder.path(), "small.toml --seeds 1"), code, counts);
     }
 }
 

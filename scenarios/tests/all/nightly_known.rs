@@ -48,12 +48,13 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
     let folder = folder.path();
     write_older_without(folder, OLD_BUG);
     let options = format!("handler-rejects --seeds 2 --random-runs 4 --bug {NEW_BUG}");
-    let first = nightly(folder, &format!("{options} --history history --commit first"));
-    let text = assert_exit(&first, exit::SUCCESS, "KNOWN   registry/handled-once ");
+    // No night has passed yet, so the failure is known only if it is accepted.
+    assert_exit(&nightly(folder, &format!("{options} --history other")), exit::FAILED, "FAILED");
+    let accept = "--accept registry/handled-once;registry/matches-model";
+    let first = nightly(folder, &format!("{options} --history history --commit first {accept}"));
+    let text = assert_exit(&first, exit::INCOMPLETE, "KNOWN   registry/handled-once ");
     assert!(!text.contains("FAILED") && !text.contains("hint"), "{text}");
-    for phrase in
-        ["2 seeds: 2 with a known failure, 0 passed; no new failure", "hardly tested: handler-rejects,"]
-    {
+    for phrase in ["2 seeds: 2 with a known failure, 0 passed", "INCOMPLETE handler-rejects hardly tested"] {
         assert!(single_spaced(&text).contains(phrase), "{text}");
     }
     let keep = text.lines().find_map(|line| line.strip_prefix("  keep ")).expect("a command");
@@ -61,17 +62,17 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
     assert!(read(folder, "out/nightly/report.html").contains("<h2>KNOWN <code>registry/handled-once"));
     let junit = read(folder, "out/nightly/junit.xml");
     assert!(
-        junit.contains(r#"failures="0" errors="0" skipped="1""#) && junit.contains("<skipped "),
+        junit.contains(r#"failures="0" errors="1" skipped="1""#) && junit.contains("<skipped "),
         "{junit}"
     );
     let unsharded: Value = serde_json::from_str(&read(folder, "out/nightly/summary.json")).unwrap();
 
     for shard in [1, 2] {
         let output = nightly(folder, &format!("{options} --commit second --shard {shard}/2 --out {shard}"));
-        assert_exit(&output, exit::SUCCESS, "KNOWN");
+        assert_exit(&output, exit::INCOMPLETE, "KNOWN");
     }
     let merged = stdout_json(&groundhog_in(folder, &["merge", "1", "2", "--history", "history", "--json"]));
-    assert_eq!(merged["verdict"], "PASSED");
+    assert_eq!(merged["verdict"], "INCOMPLETE");
     let known = only(&merged, "known_failures");
     assert_eq!(known["details"]["same_cause"], only(&unsharded, "known_failures")["details"]["same_cause"]);
     assert!(known["details"]["known_since"].as_str().unwrap().ends_with(", first"), "{known:#}");
@@ -106,11 +107,18 @@ fn a_second_bug_of_the_same_invariant_is_new_and_comes_first() {
 fn another_rule_of_a_known_invariant_is_new_and_names_the_last_good_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let options = format!("handler-rejects --seeds 1 --bug {NEW_BUG} --history history --commit");
+    let options = format!("handler-rejects --seeds 1 --bug {NEW_BUG}");
     write_older_without(folder, OLD_BUG);
-    assert_exit(&nightly(folder, &format!("{options} good")), exit::SUCCESS, "KNOWN");
+    assert_exit(&nightly(folder, &options), exit::INCOMPLETE, "KNOWN");
+    assert_exit(
+        &nightly(folder, "handler-rejects --seeds 1 --history history --commit good"),
+        exit::SUCCESS,
+        "",
+    );
     write_older(folder, &format!("'{THIS_BUILD}' \"$@\" | sed -u 's/ again / too late /g'"));
-    let text = assert_exit(&nightly(folder, &format!("{options} bad")), exit::FAILED, "new because");
+    assert_exit(&nightly(folder, &options), exit::FAILED, "new because");
+    let text =
+        assert_exit(&nightly(folder, &format!("{options} --history history --commit bad")), exit::FAILED, "");
     assert!(text.lines().any(|line| line.starts_with("  last good") && line.ends_with(", good")), "{text}");
 }
 
@@ -162,7 +170,7 @@ fn a_failing_baseline_seed_is_counted_under_its_cause_and_can_be_known() {
     fs::write(folder.join("s.toml"), scenario.to_string()).unwrap();
 
     for (script, verdict, list) in [
-        (format!("exec '{THIS_BUILD}' \"$@\""), "PASSED", "known_failures"),
+        (format!("exec '{THIS_BUILD}' \"$@\""), "INCOMPLETE", "known_failures"),
         ("true".to_owned(), "FAILED", "failures"),
     ] {
         write_older(folder, &script);
@@ -192,6 +200,5 @@ fn a_violation_that_an_edit_of_the_scenario_causes_is_new_only_with_a_history() 
     assert!(stderr(&misspelt).contains("--accept other matches no failure"));
 
     let without_history = nightly(folder, "s.toml --seeds 2");
-    assert_exit(&without_history, exit::SUCCESS, "KNOWN");
-    assert!(stderr(&without_history).contains("an edit of a scenario"));
+    assert_exit(&without_history, exit::INCOMPLETE, "hardly tested");
 }

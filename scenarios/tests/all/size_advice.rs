@@ -39,8 +39,9 @@ fn the_recommended_values_always_get_a_run_of_their_own() {
 
 #[test]
 fn crashes_do_not_hide_a_peak() {
-    let size =
-        format!("size steady-registry {LOG} --set registry.valid_for_s=29 --set crashes.at_time=6 --json");
+    let size = format!(
+        "size steady-registry {LOG} --set registry.valid_for_s=29 --set crashes.at_time=6 --set crashes.down_us=1s --json"
+    );
     assert_eq!(limit(&log(60, 1_000, 2).json(&size), "registry.max_entries")["peak"], 30);
 }
 

@@ -2,6 +2,7 @@
 
 use crate::common::exit::SUCCESS;
 use crate::common::folder::Folder;
+use crate::common::{groundhog_in, stdout_json};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
@@ -96,8 +97,12 @@ fn needed_values_suffice(seed: u64) -> bool {
     };
     let present = format!("{faults}{}", String::from_iter(limits.iter().map(set)));
 
-    let table =
-        folder.json(&format!("size {scenario} {present} --set traffic.log=quarter.csv --json --jobs 1"));
+    let size = format!("size {scenario} {present} --set traffic.log=quarter.csv --json --jobs 1");
+    let table = stdout_json(&groundhog_in(folder.path(), &Vec::from_iter(size.split_whitespace())));
+    // A fault can miss the few messages of a quarter, and the advice must hold all the same.
+    for failure in table["failures"].as_array().unwrap() {
+        assert!(failure["saw"].as_str().unwrap().ends_with("touched the measured traffic"), "{failure}");
+    }
     let settings = table["settings"].as_array().unwrap().iter();
     let advice = String::from_iter(settings.map(|setting| format!(" --set {}", setting.as_str().unwrap())));
     let run = format!("run {scenario} --seed {seed} --set traffic.log=all.csv");

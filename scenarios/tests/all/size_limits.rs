@@ -86,7 +86,8 @@ fn a_numbered_attacker_is_never_the_receiver_and_its_flood_is_given_no_room() {
 
 #[test]
 fn group_commit_is_not_a_full_limit() {
-    let folder = scenario("streams", "traffic = { rate_per_s = 5000, senders = 4, duration_ms = 10 }");
+    let folder =
+        scenario("streams", "traffic = { rate_per_s = 5000, senders = 4, warmup_ms = 30, duration_ms = 10 }");
     let text = folder.assert_prints("run s.toml --seed 0 --require busiest-store==2", SUCCESS, "PASSED");
     assert!(!text.contains("busiest-store 2/2"), "{text}");
 }

@@ -244,8 +244,9 @@ fn a_stopped_search_reports_its_bracket_and_does_not_call_it_safe() {
 
 #[test]
 fn doubtful_answers_carry_a_warning() {
+    let reversed = "size small.toml --require refused==0 --require held-ids>=30%";
+    assert!(stdout(&run_with_scenario(reversed, exit::INCOMPLETE)).contains("not monotonic"));
     for (options, kind) in [
-        ("--require refused==0 --require held-ids>=30%", "not-monotonic"),
         ("--require losses.partition==0 --vary registry.max_entries=40..200", "never-counted"),
         ("--require backlog<10", "fewer-deliveries"),
         ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
@@ -274,7 +275,7 @@ fn a_violated_invariant_or_an_unfinished_run_is_never_a_pass() {
 #[test]
 fn run_checks_requirements() {
     let met = stdout(&run_with_scenario(
-        "run small.toml --require held-ids<=30 --require goodput>9/s",
+        "run small.toml --set traffic.warmup_ms=3s --require held-ids<=30 --require goodput>9/s",
         exit::SUCCESS,
     ));
     assert!(met.contains("met held-ids<=30: 30 ("), "{met}");

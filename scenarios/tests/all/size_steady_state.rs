@@ -254,12 +254,11 @@ fn a_gauge_that_still_rises_gives_no_answer() {
 }
 
 #[test]
-fn run_warns_only_if_a_requirement_may_not_last() {
-    let warning = |settings| {
-        single_spaced(&stderr(&run("run steady-registry --require refused==0", settings, exit::SUCCESS)))
-    };
-    assert!(warning("traffic.duration_ms=1s").contains("may not hold in the steady state"));
-    assert!(!warning("traffic.duration_ms=1s registry.valid_for_s=2").contains("warning"));
+fn run_does_not_judge_a_requirement_that_may_not_last() {
+    let command = "run steady-registry --require refused==0";
+    let short = single_spaced(&stdout(&run(command, "traffic.duration_ms=1s", exit::INCOMPLETE)));
+    assert!(short.contains("before the steady state"), "{short}");
+    run(command, "traffic.duration_ms=1s registry.valid_for_s=2", exit::SUCCESS);
 }
 
 #[test]
@@ -299,7 +298,7 @@ fn a_journal_serves_on_a_disk_that_has_no_room_to_grow_for_large_batches() {
     // Batches of about 30 records would make a compaction leave three times the room.
     let settings = "guard.store=journal guard.journal_spare_bytes=32k machines.disk_capacity_bytes=100k machines.flush_us=50ms \
                     traffic.senders=40 traffic.rate_per_s=600 traffic.duration_ms=1s";
-    run("run steady-guard --require undelivered==0", settings, exit::SUCCESS);
+    run("run steady-guard --require undelivered{at=..1h}==0", settings, exit::SUCCESS);
 }
 
 #[test]

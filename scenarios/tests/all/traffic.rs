@@ -134,7 +134,7 @@ fn a_full_guard_refuses_new_peers_and_the_summary_reports_it() {
     for expected in [
         "PASSED",
         "100/s offered, 75/s delivered",
-        "refused full 25",
+        "refused full 50",
         "peers 15/15",
         "guard.max_peers 15 (production 4,096)",
         "Excludes 25 undelivered messages of 100.",

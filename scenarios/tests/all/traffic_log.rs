@@ -213,7 +213,7 @@ fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
         "steady-registry --set registry.max_entries=20000 --set registry.certificate_messages=3",
         "steady-receipts --set receipts.introductions_per_s=1000",
     ] {
-        run_on_shared_nodes(scenario, "--require undelivered==0", exit::SUCCESS);
+        run_on_shared_nodes(scenario, "--require undelivered{at=..1h}==0", exit::SUCCESS);
     }
 }
 
@@ -221,7 +221,8 @@ fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
 fn the_answer_says_that_rows_were_skipped() {
     let folder = Folder::with("log.csv", "time\n0.5\n1.5\nlost\n4.5");
     for question in ["", "--vary registry.max_entries=1..4 --require refused==0"] {
-        let result = folder.json(&format!("size {REGISTRY} --set registry.valid_for_s=1 --json {question}"));
+        let size = format!("size {REGISTRY} --set registry.valid_for_s=1 --json {question}");
+        let result = crate::common::stdout_json(&folder.run(&size, exit::INCOMPLETE));
         let answer = result["answer"].as_str().unwrap();
         assert!(answer.contains("1 of the log's 4 rows (25.0 %) were skipped"), "{answer}");
     }

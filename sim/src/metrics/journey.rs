@@ -11,32 +11,13 @@ use super::{BusyTimes, StageTimes};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::loss::{LossCause, STILL_HELD, UNEXPLAINED};
 use crate::ledger::spans::{PeriodId, Periods};
+use crate::outcome::account::FailureKind;
 use crate::sorted::SharedSort;
 use crate::units::SimTime;
 use std::sync::{Mutex, PoisonError};
 
 /// The reason of a message that its sender has declined to send.
 pub(crate) const WITHHELD: &str = "withheld";
-
-/// The outcome of a message that was not delivered. Each is a column of [`FaultEffect`](super::FaultEffect).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailureKind {
-    Refused,
-    Lost,
-    Unsent,
-    Waiting,
-}
-
-impl FailureKind {
-    pub const fn id(self) -> &'static str {
-        match self {
-            Self::Refused => "refused",
-            Self::Lost => "lost",
-            Self::Unsent => "unsent",
-            Self::Waiting => "waiting",
-        }
-    }
-}
 
 /// Why a copy of a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

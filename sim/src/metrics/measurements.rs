@@ -20,21 +20,8 @@ type Rows = BTreeMap<u64, Vec<Cell>>;
 pub struct Measurements<'a> {
     /// `None` if the protection has no [`Instrument`](super::Instrument).
     pub throughput: Option<Throughput>,
-    /// The refused messages of the measurement window, by reason.
-    pub refused: Counts<'a>,
-    pub warmup: Warmup<'a>,
     /// If runs exceeded their [`Tolerance`](super::Tolerance), how long their traffic had run.
     pub ended_early_after_us: Option<u64>,
-    /// The undelivered messages of the whole run, by the reason of their first failure.
-    pub undelivered_by_reason: Counts<'a>,
-    /// Only a protection with several lanes has them. Mail counts under [`MAIL_CLASS`](super::MAIL_CLASS) too.
-    pub undelivered_by_class: Counts<'a>,
-    /// The undelivered messages that are traced to no fault, by reason.
-    pub other_causes: Counts<'a>,
-    /// The messages of the whole run for each of [`Removal::COUNTS`].
-    pub outcomes: [u64; Removal::COUNTS.len()],
-    /// The mail that a receiver has admitted, whether or not its application took it.
-    pub admitted_mail: u64,
     /// Of the whole run, by class.
     pub latency: Option<&'a Latencies>,
     /// Of the measurement window. Only runs with steady traffic have it.
@@ -155,15 +142,6 @@ pub struct Bottleneck {
     pub completed: Vec<(Resource, u64)>,
 }
 
-/// The messages that were offered before the measurement window.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Warmup<'a> {
-    pub offered: u64,
-    pub undelivered: u64,
-    /// By reason.
-    pub refused: Counts<'a>,
-}
-
 /// The peak of the fullest store.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Footprint {
@@ -240,12 +218,6 @@ impl<'a> Measurements<'a> {
     pub fn recoveries(&self) -> impl Iterator<Item = (Option<&'static str>, Estimate)> {
         let lockout = self.lockout.map(|lockout| (None, lockout));
         lockout.into_iter().chain(self.effects.iter().map(|effect| (Some(effect.kind), effect.recovery)))
-    }
-
-    /// The times that a delivered message was acted on again.
-    pub const fn duplicates(&self) -> u64 {
-        let [.., duplicated] = self.outcomes;
-        duplicated
     }
 
     /// The latency of the delivered messages of all classes, from their intended send time. With steady traffic,

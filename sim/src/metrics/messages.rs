@@ -6,19 +6,19 @@
 
 use super::backlog::Backlog;
 use super::effects::FaultEffects;
-use super::journey::{Failure, FailureKind, Journey, Setback};
+use super::journey::{Failure, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
 use super::slices::Slices;
 use super::stages::groups::Groups;
-use super::{BusyTimes, MAIL_CLASS, Move, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
+use super::{BusyTimes, Move, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::spans::PeriodId;
-use crate::metrics::stored::{OUTCOMES, REASONS, UNDELIVERED_CLASSES, WARMUP, WARMUP_REFUSALS};
 use crate::outcome::Outcome;
+use crate::outcome::account::{Account, FailureKind, Loss, Offer, Period};
 use crate::units::{Lane, MessageId, SimTime};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
@@ -29,14 +29,6 @@ use std::ops::Range;
 pub(crate) struct Settled {
     pub message: MessageId,
     pub is_delivered: bool,
-}
-
-/// The messages that were offered in one part of a run. They are known to be undelivered only at its end.
-#[derive(Default)]
-struct Counts {
-    offered: u64,
-    undelivered: u64,
-    refused: BTreeMap<&'static str, u64>,
 }
 
 /// `lanes` names the class of each lane.
@@ -52,8 +44,8 @@ pub(crate) struct Messages {
     activity: Option<Range<SimTime>>,
     pub(super) undelivered: PagedMap<MessageId, Journey>,
     pub log: Option<MessageLog>,
-    /// Before, in and after the window.
-    counts: [Counts; 3],
+    /// Messages are known to be undelivered only at the end of the run.
+    pub account: Account,
     /// The faults that the messages of the window have met.
     pub met_in_window: FxHashSet<PeriodId>,
     /// The number of messages delivered in the window, whenever they were offered.
@@ -64,8 +56,6 @@ pub(crate) struct Messages {
     /// The stages of the messages offered in the window.
     stages: Groups,
     pub(super) backlog: Backlog,
-    /// The counts of [`OUTCOMES`].
-    outcomes: BTreeMap<&'static str, u64>,
     /// Throughput and latency over time.
     pub(super) series: MessageSeries,
     pub(super) effects: FaultEffects,
@@ -81,13 +71,12 @@ impl Messages {
             activity: None,
             undelivered: PagedMap::default(),
             log: None,
-            counts: Default::default(),
+            account: Account::default(),
             met_in_window: FxHashSet::default(),
             completed: 0,
             latency: Latency::default(),
             busy: BusyTimes::new(causes.plan.nodes.len()),
             stages: Groups::default(),
-            outcomes: BTreeMap::new(),
             series: MessageSeries::new(slices),
             effects: FaultEffects::new(causes),
             settled: Vec::new(),
@@ -95,25 +84,20 @@ impl Messages {
     }
 
     fn is_measured(&self, at: SimTime) -> bool {
-        self.window.as_ref().is_none_or(|window| window.contains(&at))
+        self.period_at(at) == Period::Measured
     }
 
-    fn counts_at(&mut self, at: SimTime) -> &mut Counts {
-        let [warmup, measured, later] = &mut self.counts;
+    fn period_at(&self, at: SimTime) -> Period {
         match &self.window {
-            Some(window) if at < window.start => warmup,
-            Some(window) if at >= window.end => later,
-            _ => measured,
+            Some(window) if at < window.start => Period::WarmUp,
+            Some(window) if at >= window.end => Period::AfterTraffic,
+            _ => Period::Measured,
         }
     }
 
     fn record_activity(&mut self, now: SimTime) {
         let activity = self.activity.get_or_insert(now..now);
         *activity = activity.start.min(now)..activity.end.max(now);
-    }
-
-    pub fn count_outcome(&mut self, name: &'static str, messages: u64) {
-        *self.outcomes.entry(name).or_default() += messages;
     }
 
     pub fn offer(&mut self, message: MessageId, trail: Trail, class: &'static str) {
@@ -125,7 +109,7 @@ impl Messages {
         self.undelivered.remove(message);
         self.undelivered.get_or_insert_with(message, || Journey::new(trail));
         self.series.offer(offered_at);
-        self.counts_at(offered_at).offered += 1;
+        *self.account.offered.entry(Offer { period: self.period_at(offered_at), class }).or_default() += 1;
         self.record_activity(offered_at);
         let now = self.effects.causes.now;
         self.backlog.add(now);
@@ -181,7 +165,7 @@ impl Messages {
 
     /// Counts an act on a message that was delivered before.
     pub fn act_again(&mut self, message: MessageId) {
-        self.count_outcome("duplicated", 1);
+        self.account.duplicates += 1;
         if let Some(record) = self.record(message) {
             record.times_acted += 1;
         }
@@ -252,34 +236,15 @@ impl Messages {
         self.undelivered.get_or_insert_with(message, || journey);
     }
 
-    /// The metric [`UNDELIVERED_CLASSES`], if it tells more than the number of undelivered messages.
-    fn undelivered_by_class(&self, lanes: &[&'static str]) -> Option<Figure> {
-        let mut counts = BTreeMap::new();
-        for (_, Journey { trail, .. }) in self.undelivered.iter() {
-            *counts.entry(*lanes.get(usize::from(trail.lane.0))?).or_default() += 1;
-            if trail.is_mail {
-                *counts.entry(MAIL_CLASS).or_default() += 1;
-            }
-        }
-        let is_informative = lanes.len() > 1 && !counts.is_empty();
-        is_informative.then(|| Figure::new("Not delivered, by class", "messages", Shape::Counts(counts)))
-    }
-
     /// Counts the messages that are undelivered at the end of the run. `lanes` names the class of each lane.
     pub fn conclude(&mut self, outcome: &mut Outcome, lanes: &[&'static str]) {
-        if let Some(figure) = self.undelivered_by_class(lanes) {
-            outcome.figures.insert(UNDELIVERED_CLASSES, figure);
-        }
         let undelivered = std::mem::take(&mut self.undelivered);
         let mut losses = BTreeMap::new();
-        let mut reasons = BTreeMap::new();
         for (message, journey @ Journey { trail, .. }) in undelivered.iter() {
             let mut setback = journey.conclusion(&self.effects.causes);
             setback.met.extend(setback.fault);
             self.effects.never_delivered(message, trail, &setback);
-            *reasons.entry(setback.failure.reason).or_default() += 1;
             let Setback { failure, fault, at: failed_at, latest_at: ended_at, latest_failure, met } = setback;
-            self.count_outcome(failure.kind.id(), 1);
             if failure.kind == FailureKind::Waiting
                 && let Some(counted_until) = journey.counted_until
             {
@@ -287,11 +252,16 @@ impl Messages {
             }
             self.series.never_delivered(trail.offered_at, failure.kind);
             *losses.entry(failure.loss).or_default() += 1;
-            let counts = self.counts_at(trail.offered_at);
-            counts.undelivered += 1;
-            if failure.kind == FailureKind::Refused {
-                *counts.refused.entry(failure.reason).or_default() += 1;
-            }
+            let loss = Loss {
+                period: self.period_at(trail.offered_at),
+                class: class_of(trail.lane, lanes),
+                is_mail: trail.is_mail,
+                outcome: failure.kind,
+                reason: failure.reason,
+                cause: failure.loss,
+                fault: fault.map(|fault| self.effects.causes.spans.get(fault).kind),
+            };
+            *self.account.undelivered.entry(loss).or_default() += 1;
             if self.is_measured(trail.offered_at) {
                 self.met_in_window.extend(&met);
             }
@@ -313,13 +283,10 @@ impl Messages {
                 };
             }
         }
-        if !reasons.is_empty() {
-            let figure = Figure::new("Not delivered, by reason", "messages", Shape::Counts(reasons));
-            outcome.figures.insert(REASONS, figure);
-        }
+        outcome.account.clone_from(&self.account);
         // The monitor of a third-party protection may have counted its messages itself.
         if outcome.intended == 0 {
-            outcome.intended = self.counts.iter().map(|counts| counts.offered).sum();
+            outcome.intended = self.account.offered();
             outcome.dispatched = outcome.intended - undelivered.len() as u64;
             outcome.losses = losses;
         }
@@ -343,19 +310,18 @@ impl Messages {
 
     /// The metrics of a run that ended at `end`.
     pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
-        let [warmup, Counts { offered, undelivered, refused }, _] = std::mem::take(&mut self.counts);
+        let undelivered = self.account.share_in(Period::Measured, |_| true);
+        let refused = self.account.by_reason(|loss| loss.period == Period::Measured && loss.is_refusal());
         let throughput = Throughput {
-            offered,
-            delivered: offered - undelivered,
+            offered: undelivered.offered,
+            delivered: undelivered.offered - undelivered.messages,
             refused: refused.values().sum(),
             completed: self.completed,
             window_us: self.window_us(end),
         };
         let [backlog, peak_backlog, backlog_over_time] = self.backlog.figures(end);
-        let outcomes = Shape::Counts(std::mem::take(&mut self.outcomes));
         let mut figures = vec![
             (THROUGHPUT, throughput.figure()),
-            (OUTCOMES, Figure::new("Outcomes", "messages", outcomes)),
             backlog,
             peak_backlog,
             (
@@ -363,12 +329,6 @@ impl Messages {
                 Figure::new("Refused messages, by reason", "messages", Shape::Counts(refused)),
             ),
         ];
-        if warmup.offered > 0 {
-            let counts = [("offered", warmup.offered), ("undelivered", warmup.undelivered)];
-            figures.push((WARMUP, Figure::new("Warm-up", "messages", Shape::Counts(counts.into()))));
-            let refusals = Shape::Counts(warmup.refused);
-            figures.push((WARMUP_REFUSALS, Figure::new("Refused in the warm-up", "messages", refusals)));
-        }
         if self.window.is_some() {
             let latency =
                 Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());

@@ -36,6 +36,7 @@ pub(crate) mod token_bucket;
 pub(crate) use crate::ledger::causes::FULL_DISK;
 pub(crate) use crate::ledger::spans::{Attack, Site};
 pub(crate) use crate::ledger::totals::DISK_OPERATIONS;
+pub(crate) use crate::outcome::account::FailureKind;
 pub(crate) use capacity::RECOVERY;
 pub(crate) use capacity::{CapacityMeter, LossLimit};
 pub(crate) use capacity::{FaultSize, Tolerance};
@@ -43,10 +44,10 @@ pub(crate) use effects::{Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUS
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
 pub(crate) use estimate::{Estimate, TimeRange};
 pub use gauge::Gauge;
+pub(crate) use journey::Failure;
 #[cfg(feature = "streams")]
 pub(crate) use journey::Keeper;
 pub(crate) use journey::WITHHELD;
-pub(crate) use journey::{Failure, FailureKind};
 pub(crate) use measurements::{Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput};
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
@@ -243,7 +244,7 @@ impl Metrics {
             journey.keeper = Some(keeper);
         }
         if keeper == Keeper::Receiver {
-            self.messages.count_outcome(stored::ADMITTED_MAIL, 1);
+            self.messages.account.admitted_mail += 1;
             self.messages.settle(self.now, Settled { message, is_delivered: true });
         }
     }

@@ -4,11 +4,8 @@
 //! is the shortest one that [`allowed`] accepts. Slices whose deliveries are too sparse for a short window get
 //! no value, because a percentile of a long one would misrepresent most of it.
 
-use crate::latency::{Percentile, allowed};
+use crate::latency::{Percentile, allowed, nearest_rank};
 use std::collections::VecDeque;
-
-/// The denominator of [`Percentile::per_100_000`].
-const ALL: u64 = 100_000;
 
 /// The longest window, in slices. It is at least a tenth of the period with faults.
 const MAX_WINDOW_SLICES: usize = 24;
@@ -52,8 +49,8 @@ impl PercentileSeries {
 
     /// If the pending deliveries are enough, stores the nearest-rank percentile of the fewest latest slices that are.
     fn close_window(&mut self) {
-        let per_100_000 = u64::from(self.percentile.per_100_000);
-        let is_enough = |samples: usize| allowed(samples as u64, per_100_000, ALL);
+        let per_100_000 = self.percentile.per_100_000;
+        let is_enough = |samples: usize| allowed(samples as u64, per_100_000);
         if !is_enough(self.pending.len()) {
             return;
         }
@@ -67,7 +64,7 @@ impl PercentileSeries {
         }
         let (first_slice, _) = window[0];
         let (last_slice, _) = window[window.len() - 1];
-        let rank = (window.len() as u64 * per_100_000).div_ceil(ALL) as usize;
+        let rank = nearest_rank(window.len() as u64, per_100_000) as usize;
         let (_, (_, value_ns), _) =
             window.select_nth_unstable_by_key(rank - 1, |(_, latency_ns)| *latency_ns);
         self.values_ns.resize(last_slice + 1, 0);

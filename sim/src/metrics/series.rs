@@ -3,7 +3,7 @@
 //! A message is *offered*, or *intended*, when the workload asks a node to send it. A protection can divide
 //! its messages into classes, which then get series of their own.
 
-use super::journey::FailureKind;
+use super::FailureKind;
 use super::percentiles::PercentileSeries;
 use super::samples::LatencySamples;
 use super::slices::Slices;

@@ -1,10 +1,13 @@
 //! The result of a run: violations, message counts and metrics.
 
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod account;
 pub(crate) mod values;
 
 use crate::figures::{ByName, Figure};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;
+use account::Account;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -136,6 +139,9 @@ pub struct Outcome {
     /// Messages lost, by cause.
     #[serde(rename = "lost by")]
     pub losses: BTreeMap<&'static str, u64>,
+    /// Those messages in detail. It is empty if the protection has no instrument.
+    #[doc(hidden)]
+    pub account: Account,
     /// Arrivals that the protection decided on or held for an absent node. If zero, the run did not test the
     /// protection.
     pub arrived: u64,

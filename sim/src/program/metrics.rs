@@ -51,7 +51,7 @@ impl Instrument for ProgramInstrument {
                 && record.times_acted > 0
             {
                 let uncounted = effects.saturating_sub(std::mem::replace(&mut record.times_acted, effects));
-                metrics.messages.count_outcome("duplicated", uncounted);
+                metrics.messages.account.duplicates += uncounted;
             }
         }
         if let Some(custom) = &mut self.custom {

@@ -3,6 +3,7 @@
 use super::Protected;
 use crate::figures::LimitUse;
 use crate::metrics::{DISK_SPACE, Gauge};
+use crate::outcome::account::Account;
 use crate::plan::Key;
 use crate::plan::keys::MACHINES;
 
@@ -278,26 +279,49 @@ impl Protected {
 
 /// The most frequent reason for a refusal or a loss that a limit causes.
 #[doc(hidden)]
-pub struct LimitRefusal<N> {
+pub struct LimitRefusal {
     pub reason: &'static str,
-    /// The number or the share of the messages with this reason.
-    pub amount: N,
+    /// The number of messages or attempts with this reason.
+    pub amount: u64,
+    /// Whether they are all traced to faults, such as a clock step beyond the tolerated skew.
+    pub is_due_to_faults: bool,
     /// The limits that can be behind it. Several remain if no gauge tells them apart.
     pub limits: Vec<Limit>,
     /// The peak of the fullest gauge of those limits.
     pub peak: Option<LimitUse>,
 }
 
-impl<N: Copy + Default + PartialOrd> LimitRefusal<N> {
+impl LimitRefusal {
+    /// Which of the `limits` has cost the most messages of the whole run.
+    ///
+    /// A limit that fills up is a cause whatever filled it. One that holds nothing, such as a lifetime, is not the cause
+    /// of the messages that are traced to a fault, and is named for those only if no limit cost any others.
+    pub fn binding(
+        account: &Account,
+        limits: Vec<Limit>,
+        use_of: impl Fn(Gauge) -> Option<LimitUse>,
+    ) -> Option<Self> {
+        let caused_by_limit = |reason: &str| {
+            let fills_up = limits.iter().any(|Limit { facts, .. }| {
+                facts.reasons.contains(&reason) && (!facts.gauges.is_empty() || facts.filler.is_some())
+            });
+            account.undelivered(|loss| loss.is_due_to(reason) && (fills_up || loss.fault.is_none()))
+        };
+        Self::find(limits.clone(), caused_by_limit, &use_of).or_else(|| {
+            let messages = |reason: &str| account.undelivered(|loss| loss.is_due_to(reason));
+            Some(Self { is_due_to_faults: true, ..Self::find(limits, messages, &use_of)? })
+        })
+    }
+
     /// `None` if no reason of any of the `limits` has an amount.
     pub fn find(
         mut limits: Vec<Limit>,
-        amount_of: impl Fn(&str) -> N,
+        amount_of: impl Fn(&str) -> u64,
         use_of: impl Fn(Gauge) -> Option<LimitUse>,
     ) -> Option<Self> {
         let reasons = limits.iter().flat_map(|limit| &limit.facts.reasons);
         let amounts = reasons.map(|reason| (*reason, amount_of(reason)));
-        let amounts = amounts.filter(|(_, amount)| *amount > N::default());
+        let amounts = amounts.filter(|(_, amount)| *amount > 0);
         let (reason, amount) = amounts.reduce(|most, next| if next.1 > most.1 { next } else { most })?;
         limits.retain(|limit| limit.facts.reasons.contains(&reason));
 
@@ -309,7 +333,7 @@ impl<N: Copy + Default + PartialOrd> LimitRefusal<N> {
         let highest = limits.iter().filter_map(pressure).max();
         limits.retain(|limit| pressure(limit).is_none_or(|own| Some(own) == highest));
         let peak = limits.iter().flat_map(readings).max_by(LimitUse::cmp_share_used);
-        Some(Self { reason, amount, limits, peak })
+        Some(Self { reason, amount, is_due_to_faults: false, limits, peak })
     }
 
     /// Such as `config.slot_floor or config.slot_pool`.

@@ -67,7 +67,13 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
 pub fn scenario_target(name: &str, file: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
     let (scenario, requirements) = scenario_file::read_among(protections::all(), file, text, settings)
         .map_err(|error| error.to_string())?;
-    Ok(Target { requirements, text: text.into(), ..Target::new(name, Source::Scenario(Box::new(scenario))) })
+    let set_keys = settings.iter().map(|setting| setting.key.clone()).collect();
+    Ok(Target {
+        requirements,
+        text: text.into(),
+        set_keys,
+        ..Target::new(name, Source::Scenario(Box::new(scenario)))
+    })
 }
 
 /// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.

@@ -27,6 +27,8 @@ pub struct Target {
     pub text: Arc<str>,
     /// Whether this is a built-in scenario without any setting changed on the command line.
     pub pristine: bool,
+    /// The keys that the command line sets.
+    pub set_keys: Vec<String>,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
     /// If set, one seed in this many keeps the scenario's Ed25519 signatures. The others sign with a keyed
@@ -67,6 +69,7 @@ impl Target {
             source,
             text: Arc::default(),
             pristine: false,
+            set_keys: Vec::new(),
             swarm: false,
             ed25519_one_in: None,
             small_limit_seeds: None,

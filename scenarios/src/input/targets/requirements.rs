@@ -1,11 +1,14 @@
-//! Decides which seeds of a target must meet the requirements of its file.
+//! Decides which seeds of a target must meet the requirements of its file, and whether they can show that.
 
 use super::Target;
+use crate::input::{invented_senders, steady_state, traffic_log};
 use crate::process::print::text;
-use crate::requirements::requirement::Requirement;
+use crate::requirements::metrics::Metrics;
+use crate::requirements::requirement::{Check, Requirement};
 use groundhog_reports::internal::one_line;
 use groundhog_sim::internal::plan::Dice;
 use groundhog_sim::plan::Plan;
+use std::slice::from_ref;
 
 /// Swarm testing would otherwise leave hardly a seed of a nightly run as its scenario describes it.
 const PLAIN_ONE_IN: u64 = 4;
@@ -40,6 +43,25 @@ impl Target {
             && plan.swarm.is_empty()
             && self.small_limits(plan.seed).is_empty();
         if applies { requirements } else { &[] }
+    }
+
+    /// Why runs with these metrics do not show that `check` holds for the real load, as a clause with a remedy.
+    pub fn doubt(&self, check: &Check, metrics: &Metrics) -> Option<String> {
+        let scenario = self.as_scenario()?;
+        let is_set = |path: &str| self.set_keys.iter().any(|key| key == path);
+        if invented_senders::are_used(&self.argument, scenario, is_set)
+            && invented_senders::affect(scenario, from_ref(&check.requirement))
+        {
+            return Some(invented_senders::OBJECTION.to_owned());
+        }
+        if traffic_log::is_doubtful(scenario) {
+            return Some(traffic_log::OBJECTION.to_owned());
+        }
+        if check.column.has_fixed_period() {
+            return None;
+        }
+        let doubt = steady_state::doubt(scenario, from_ref(check), metrics)?;
+        Some(format!("the run ends before the steady state, because {doubt}"))
     }
 
     pub fn is_swarm_seed(&self, seed: u64) -> bool {

@@ -77,6 +77,13 @@ pub fn doubts(scenario: &Scenario) -> String {
     found.map(|(_, reading)| reading.doubts.clone()).unwrap_or_default()
 }
 
+/// Why no result is proved for a log with [`doubts`], as a clause.
+pub const OBJECTION: &str = "the log may have been misread, as the warning about it explains";
+
+pub fn is_doubtful(scenario: &Scenario) -> bool {
+    !doubts(scenario).is_empty()
+}
+
 fn parse(input: impl std::io::Read, columns: &Columns, period: &Period) -> Result<Reading, String> {
     reader::read(input, columns, period)?.finish()
 }

@@ -171,12 +171,12 @@ fn update(arguments: &Update) -> Result<Exit> {
         return Ok(print_failures(&measurements.failures, /* json */ false));
     }
     let mut changes = Changes::find(&folder, measurements.finished, arguments)?;
-    noise::record(&mut changes.results, &targets, measure);
+    let violations = noise::record(&mut changes.results, &targets, measure);
     if monitor.is_stopped() {
         return Ok(print_failures(&[interrupted("before any baseline was written")], /* json */ false));
     }
-    slowdowns::note_noise(&changes.results, &changes.results);
-    changes.write(&folder, &arguments.reason)
+    changes.write(&folder, &arguments.reason)?;
+    Ok(print_failures(&violations, /* json */ false))
 }
 
 /// The results that replace their baselines, and the file name of each by scenario.
@@ -222,11 +222,15 @@ impl Changes {
 
         let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
         let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
-        let summary = if names.is_empty() {
+        let mut summary = if names.is_empty() {
             format!("{wrote}: all are current")
         } else {
             format!("{wrote}: {}", text::first_of(&names, MAX_LISTED_FILES))
         };
+        for result in self.results.iter().filter(|result| !result.too_noisy().is_empty()) {
+            summary +=
+                &format!(". Left out of {} as too noisy: {}", result.scenario, result.too_noisy().join(", "));
+        }
         print_answer(&format!("{}\n", wrapped(&summary, text::width(), 2)))
     }
 }

@@ -3,12 +3,13 @@
 //! Each figure becomes one or more [`Metric`]s, such as `losses.partition`. The names are derived from its id
 //! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
-use super::{Aggregate, BY_EXPERIMENT, Metric, Metrics, ScopeFacts, metric_name};
+use super::{Aggregate, BY_EXPERIMENT, Measurement, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
 use groundhog_sim::internal::metrics::{
-    EFFECT_PREFIX, Estimate, Measurements, RECOVERY, Removal, Throughput, UTILISATION, Warmup, stored,
+    EFFECT_PREFIX, Estimate, Loss, Measurements, Period, RECOVERY, Removal, Share, Throughput, UTILISATION,
+    stored,
 };
 use groundhog_sim::internal::plan::traffic::log::SENDING_NODES;
 use groundhog_sim::metrics::{BACKLOG, MAIL_CLASS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
@@ -17,16 +18,15 @@ use std::collections::BTreeMap;
 /// Without overload, this share of the messages of a period may still be queued at its end.
 const QUEUED_SHARE: f64 = 0.02;
 
-/// The period that a count covers. Its messages and seconds, both summed over the seeds, are the denominators
-/// for requirements in percent or per second.
+/// The denominators of a count for requirements in percent or per second, both summed over the seeds.
 #[derive(Clone, Copy)]
-struct Period {
+struct Basis {
     seeds: f64,
     messages: u64,
     seconds: f64,
 }
 
-impl Period {
+impl Basis {
     fn count(self, total: u64) -> Metric {
         Metric::Count {
             count: total as f64 / self.seeds,
@@ -45,48 +45,11 @@ impl Period {
     }
 }
 
-/// The messages of the measured time, summed over the seeds.
-struct MeasuredTraffic<'a> {
-    /// Its `messages` are the offered ones.
-    period: Period,
-    warmup: Warmup<'a>,
-}
-
-impl MeasuredTraffic<'_> {
-    /// Counts the messages that were lost in some way. If the warm-up lost a larger share than the measured time,
-    /// it was no harmless start, so the count covers both.
-    fn losses(&self, measured: u64, in_warmup: u64) -> Metric {
-        let has_only_warmup = self.period.messages == 0 && in_warmup > 0;
-        if !has_only_warmup && self.losses_at_share_since_boot(measured, in_warmup) <= measured {
-            return self.period.count(measured);
-        }
-        let messages = self.period.messages + self.warmup.offered;
-        let seconds = self.period.seconds * messages as f64 / self.period.messages.max(1) as f64;
-        Period { messages, seconds, ..self.period }.count(measured + in_warmup)
-    }
-
-    /// The number of measured messages that the share of losses since the boot amounts to, rounded up.
-    fn losses_at_share_since_boot(&self, measured: u64, in_warmup: u64) -> u64 {
-        let since_boot = u128::from(self.period.messages + self.warmup.offered).max(1);
-        (u128::from(measured + in_warmup) * u128::from(self.period.messages)).div_ceil(since_boot) as u64
-    }
-}
-
-/// For runs that ended in their warm-up, makes that stand for the measured time.
-fn measure_warmup(measured: &mut Measurements<'_>, window_us: u64) {
-    let Warmup { offered, undelivered, refused } = std::mem::take(&mut measured.warmup);
-    let delivered = offered - undelivered;
-    measured.throughput =
-        Some(Throughput { offered, delivered, refused: refused.total(), completed: delivered, window_us });
-    measured.refused = refused;
-    measured.steady_latency = None;
-}
-
 impl Metrics {
     /// Counts are averaged over the seeds, latencies are pooled, and gauges keep the highest peak.
     pub fn of(totals: &Totals) -> Self {
         let seeds = totals.seeds.max(1) as f64;
-        let mut measured = totals.measurements();
+        let measured = totals.measurements();
         let throughput = measured.throughput.unwrap_or_default();
         let has_ended_early = measured.ended_early_after_us.is_some();
         let always_rising = measured.rising_gauges.iter().filter(|(_, runs)| *runs == totals.seeds);
@@ -101,23 +64,20 @@ impl Metrics {
             footprint: measured.footprint.unwrap_or_default(),
             fault_sizes: measured.fault_sizes.clone(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
-            has_admitted_mail: measured.admitted_mail > 0,
+            account: totals.account.clone(),
             seeds,
             ..Self::default()
         };
-        if let Some(traffic_us) = measured.ended_early_after_us
-            && throughput.offered == 0
-        {
-            measure_warmup(&mut measured, traffic_us);
-        }
-        // Without an instrument, the messages are those of the whole run, and the period has no length.
-        let uninstrumented =
-            Throughput { offered: totals.intended, delivered: totals.dispatched, ..Throughput::default() };
-        let throughput = measured.throughput.unwrap_or(uninstrumented);
-        let period =
-            Period { seeds, messages: throughput.offered, seconds: throughput.window_us as f64 / 1e6 };
-        let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
-        metrics.add_figures(totals, &measured, period, whole_run);
+        // If the runs ended in their warm-up, that stands for the measured time. Without an instrument, the measured time
+        // has no length.
+        let (measured_period, window_us) = match measured.ended_early_after_us {
+            Some(traffic_us) if throughput.offered == 0 => (Period::WarmUp, traffic_us),
+            _ => (Period::Measured, throughput.window_us),
+        };
+        let messages = totals.account.offered_in(measured_period);
+        let period = Basis { seeds, messages, seconds: window_us as f64 / 1e6 };
+        let whole_run = Basis { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
+        metrics.add_figures(totals, period, whole_run);
         metrics.add_effects(&measured, whole_run);
         metrics.add_counts(
             "deviations",
@@ -126,12 +86,12 @@ impl Metrics {
         );
         metrics.add_counts("losses", totals.losses.clone(), whole_run);
         metrics.add_counts("faults", totals.faults.clone(), whole_run);
-        metrics.add_traffic(&measured, throughput, &MeasuredTraffic { period, warmup: measured.warmup });
+        metrics.add_traffic(&measured, measured_period, period);
         // `recovery` exists even without a crash. It then has no sample.
         if !metrics.by_name.contains_key(RECOVERY) {
             metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time_metric(None)));
         }
-        metrics.qualify(&measured, throughput.offered);
+        metrics.qualify(&measured, messages);
         metrics
     }
 
@@ -167,12 +127,13 @@ impl Metrics {
                 &|label| (label == metric.base).then(|| name.clone()),
                 latencies,
                 undelivered,
+                None,
             );
             if let Some(exact_ns) = &total.exact_latencies_ns {
                 self.narrow_percentile(&name, exact_ns);
             }
         } else {
-            let period = Period { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
+            let period = Basis { seeds: self.seeds, messages, seconds: period_ns as f64 / 1e9 };
             self.add(&name, period.count(counted));
             if metric.quantity == Quantity::Delivered {
                 self.discount_backlog(&name, total.completed, total.fastest_ns);
@@ -190,31 +151,22 @@ impl Metrics {
     }
 
     /// Adds the heading of every figure, and the metrics of those that hold measurements.
-    fn add_figures(
-        &mut self,
-        totals: &Totals,
-        measured: &Measurements<'_>,
-        period: Period,
-        whole_run: Period,
-    ) {
+    fn add_figures(&mut self, totals: &Totals, period: Basis, whole_run: Basis) {
         for (id, total) in &totals.figures {
             self.titles.insert(id, total.figure.title);
             match *id {
-                // `add_traffic` adds these two under names such as `goodput` and `p99`.
-                THROUGHPUT | STEADY_LATENCY => {}
+                // `add_traffic` adds these under names such as `goodput` and `p99`.
+                THROUGHPUT | STEADY_LATENCY | REFUSED_MESSAGES => {}
                 // Settings only echo the configuration.
                 _ if stored::is_internal(id) || total.figure.unit == SETTING => {}
-                REFUSED_MESSAGES if measured.refused.is_measured() => {
-                    self.add_counts(id, measured.refused.iter(), period)
-                }
-                REFUSED_MESSAGES | BACKLOG => self.add_figure(id, &total.figure.shape, period, totals),
+                BACKLOG => self.add_figure(id, &total.figure.shape, period, totals),
                 _ => self.add_figure(id, &total.figure.shape, whole_run, totals),
             }
         }
     }
 
     /// Adds what the runs without a kind of fault have saved.
-    fn add_effects(&mut self, measured: &Measurements<'_>, whole_run: Period) {
+    fn add_effects(&mut self, measured: &Measurements<'_>, whole_run: Basis) {
         for effect in &measured.effects {
             let id = format!("{EFFECT_PREFIX}{}", effect.kind);
             self.effects.insert(id.clone(), (effect.traced, effect.removal));
@@ -230,31 +182,41 @@ impl Metrics {
         }
     }
 
-    /// Adds the names that requirements use most.
-    fn add_traffic(
-        &mut self,
-        measured: &Measurements<'_>,
-        throughput: Throughput,
-        traffic: &MeasuredTraffic<'_>,
-    ) {
-        let MeasuredTraffic { period, warmup } = *traffic;
-        let lost = throughput.offered.saturating_sub(throughput.delivered);
-        self.undelivered_share =
-            self.add("undelivered", traffic.losses(lost, warmup.undelivered)).metric.share();
-        // Deliveries and latencies cover only the measured time, so they take the warm-up's losses as a share.
-        let missing = lost.max(traffic.losses_at_share_since_boot(lost, warmup.undelivered));
-        self.add("delivered", period.count(throughput.delivered.saturating_sub(missing - lost)));
-        if measured.throughput.is_some() {
-            let classes = measured.latency.into_iter().flat_map(|classes| classes.values());
-            let histograms =
-                classes.map(|class| &class.from_intended).filter(|histogram| !histogram.is_empty());
-            let fastest_ns = histograms.map(|histogram| histogram.min()).min().unwrap_or(0);
-            self.discount_backlog("delivered", throughput.completed, fastest_ns);
+    /// Adds the names that requirements use most. `basis` is that of `period`, which stands for the measured time.
+    fn add_traffic(&mut self, measured: &Measurements<'_>, period: Period, basis: Basis) {
+        let missing = self.account.share_in(period, |_| true).messages;
+        let delivered = basis.messages - missing;
+        let named_period = self.if_among_others(period);
+        let worst = self.add_losses("undelivered", basis, |_| true);
+        self.undelivered_share = worst.fraction();
+        let least_delivered =
+            self.of_period(Share { messages: worst.offered - worst.messages, ..worst }, basis);
+        let measurement = self.add("delivered", basis.count(delivered));
+        measurement.period = named_period;
+        measurement.worst_period = Some(least_delivered.into());
+        let mut measured = measured.clone();
+        if period == Period::WarmUp {
+            measured.steady_latency = None;
         }
-        self.add_percentiles(&|label| Some(label.to_owned()), &measured.pooled_latency(), missing);
-        if measured.throughput.is_none() {
-            return;
+        self.add_percentiles(
+            &|label| Some(label.to_owned()),
+            &measured.pooled_latency(),
+            missing,
+            named_period,
+        );
+        if worst.period != period {
+            self.replace_lost_percentiles(worst);
         }
+        let Some(mut throughput) = measured.throughput else { return };
+        if period == Period::WarmUp {
+            let window_us = (basis.seconds * 1e6) as u64;
+            throughput =
+                Throughput { offered: basis.messages, completed: delivered, window_us, ..throughput };
+        }
+        let classes = measured.latency.into_iter().flat_map(|classes| classes.values());
+        let histograms = classes.map(|class| &class.from_intended).filter(|histogram| !histogram.is_empty());
+        let fastest_ns = histograms.map(|histogram| histogram.min()).min().unwrap_or(0);
+        self.discount_backlog("delivered", throughput.completed, fastest_ns);
         let [offered, goodput] = throughput.rates().unwrap_or_default();
         self.offered_per_s = Some(offered);
         self.goodput_per_s = Some(goodput);
@@ -262,16 +224,35 @@ impl Metrics {
         self.add("goodput", Metric::Rate(goodput));
         let backlog = measured.final_backlog.unwrap_or(0) as f64 / self.seeds;
         self.add(BACKLOG, Metric::Level(backlog)).aggregate = Aggregate::Mean;
-        let refused = traffic.losses(throughput.refused, warmup.refused.total());
-        self.refused_share = self.add("refused", refused).metric.share();
-        if warmup.refused.is_measured() {
-            self.add(REFUSED_MESSAGES, refused);
+        self.refused_share = self.add_losses("refused", basis, Loss::is_refusal).fraction();
+        self.counters.insert(REFUSED_MESSAGES);
+        self.add_losses(REFUSED_MESSAGES, basis, Loss::is_refusal);
+        for reason in by_metric_name(self.account.by_reason(Loss::is_refusal)).into_keys() {
+            let has_reason = |loss: &Loss| loss.is_refusal() && metric_name(loss.reason) == reason;
+            self.add_losses(&format!("{REFUSED_MESSAGES}.{reason}"), basis, has_reason);
         }
-        let after_warmup = by_metric_name(measured.refused.iter());
-        for (reason, in_warmup) in by_metric_name(warmup.refused.iter()) {
-            let refused = traffic.losses(after_warmup.get(&reason).copied().unwrap_or(0), in_warmup);
-            self.add(&format!("{REFUSED_MESSAGES}.{reason}"), refused);
-        }
+    }
+
+    /// Adds a count of the undelivered messages of the whole run. Its share and its rate are those of the worst period.
+    fn add_losses(&mut self, name: &str, measured_time: Basis, is_counted: impl Fn(&Loss) -> bool) -> Share {
+        let worst = self.account.worst_share(&is_counted);
+        let worst_period = self.of_period(worst, measured_time);
+        let whole_run = Basis { messages: self.account.offered(), ..measured_time };
+        let count = whole_run.count(self.account.undelivered(&is_counted));
+        self.add(name, count).worst_period = Some(worst_period.into());
+        worst
+    }
+
+    /// Only the measured time has a known length, so another period is taken to have its rate of messages.
+    fn of_period(&self, share: Share, measured_time: Basis) -> Measurement {
+        let seconds = measured_time.seconds * share.offered as f64 / measured_time.messages.max(1) as f64;
+        let count = Basis { messages: share.offered, seconds, ..measured_time }.count(share.messages);
+        Measurement { period: self.if_among_others(share.period), ..Measurement::new(count) }
+    }
+
+    /// `period`, unless it has all the messages and so needs no mention.
+    fn if_among_others(&self, period: Period) -> Option<Period> {
+        (self.account.offered_in(period) < self.account.offered()).then_some(period)
     }
 
     /// Makes the rate of a count of deliveries that of the `completed` ones inside its period, if they fell behind. A
@@ -289,25 +270,25 @@ impl Metrics {
     }
 
     /// Adds the metrics of one figure of `totals`.
-    fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, totals: &Totals) {
+    fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Basis, totals: &Totals) {
         match shape {
             Shape::Counts(counts) => self.add_counts(id, counts.clone(), period),
             Shape::Limit { used, .. } => _ = self.add(id, Metric::Gauge(*used)),
             Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
             Shape::Latency(classes) => {
-                let undelivered = totals.measurements().undelivered_by_class;
-                // Mail is also counted in the class in which it was sent.
-                let sent_classes = classes.keys().filter(|class| **class != MAIL_CLASS);
-                let classified: u64 = sent_classes.map(|class| undelivered.of(class)).sum();
-                let unclassified = totals.intended.saturating_sub(totals.dispatched + classified);
                 for (class, latency) in classes {
-                    // An undelivered message of an unknown class counts as late in every class that has samples.
-                    let late = undelivered.of(class)
-                        + if latency.from_intended.is_empty() { 0 } else { unclassified };
+                    // Mail is also counted in the class in which it was sent. A message of none of these classes counts as late
+                    // in every class that has samples.
+                    let late = totals.account.undelivered(|loss| {
+                        let is_unclassified =
+                            !classes.contains_key(loss.class) && !latency.from_intended.is_empty();
+                        loss.class == *class || (loss.is_mail && *class == MAIL_CLASS) || is_unclassified
+                    });
                     self.add_percentiles(
                         &|label| Some(format!("{id}.{class}.{label}")),
                         &latency.from_intended,
                         late,
+                        None,
                     );
                 }
             }
@@ -338,7 +319,7 @@ impl Metrics {
         &mut self,
         id: &'static str,
         counts: impl IntoIterator<Item = (&'static str, u64)>,
-        period: Period,
+        period: Basis,
     ) {
         // A name whose count is zero has no metric, so remember that this id holds counts by name.
         self.counters.insert(id);
@@ -350,7 +331,7 @@ impl Metrics {
     }
 
     /// Adds `ID.COLUMN[ROW]` for each cell, and `ID.COLUMN` for each column merged over all rows.
-    fn add_table(&mut self, id: &str, columns: &[&str], rows: &BTreeMap<u64, Vec<Cell>>, period: Period) {
+    fn add_table(&mut self, id: &str, columns: &[&str], rows: &BTreeMap<u64, Vec<Cell>>, period: Basis) {
         let mut merged = BTreeMap::new();
         for (key, row) in rows {
             // Adding every row under the same key merges their cells.
@@ -387,7 +368,10 @@ mod tests {
     fn a_protection_without_an_instrument_cannot_meet_an_unmeasured_requirement() {
         // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
         // be an error, rather than hold because the metric counts as 0.
-        let metrics = Metrics::of(&Totals { seeds: 1, intended: 10, dispatched: 6, ..Totals::new("direct") });
+        let account =
+            groundhog_sim::internal::metrics::Account::of_counts(10, &[("lost", 4)].into(), |_| None);
+        let totals = Totals { seeds: 1, intended: 10, dispatched: 6, account, ..Totals::new("direct") };
+        let metrics = Metrics::of(&totals);
         let check = |text| crate::requirements::requirement::Requirement::parse(text)?.resolve(&[&metrics]);
         assert!(!check("undelivered==0").unwrap().holds(&metrics));
         assert!(check("undelivered==40%").unwrap().holds(&metrics));

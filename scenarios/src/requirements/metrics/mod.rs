@@ -1,15 +1,16 @@
 //! The results of a scenario's runs as named numbers, such as `p99` and `losses.partition`, which
 //! requirements can refer to. `flatten` derives them from the figures that runs report.
 //!
-//! Related counts form a *counter*: `losses` has `losses.partition` and one count for each other cause. A
-//! count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
+//! Related counts form a *counter*: `losses` has `losses.partition` and one count for each other cause.
 
 mod flatten;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::metrics::{FaultEffect, FaultSize, Footprint, Removal};
-use groundhog_sim::metrics::{FOOTPRINT, REFUSED_MESSAGES};
+use groundhog_sim::internal::metrics::{Account, FaultEffect, FaultSize, Footprint, Period, Removal};
+use groundhog_sim::internal::protection::LimitRefusal;
+use groundhog_sim::metrics::FOOTPRINT;
+use groundhog_sim::protection::Limit;
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,16 +30,6 @@ pub enum Metric {
     Rate(f64),
     /// Nanoseconds, or `None` without a sample.
     Time(Option<f64>),
-}
-
-impl Metric {
-    /// A count as a fraction of the offered messages.
-    fn share(self) -> f64 {
-        match self {
-            Self::Count { count, messages, .. } if messages > 0.0 => count / messages,
-            _ => 0.0,
-        }
-    }
 }
 
 /// How the values of several seeds are combined.
@@ -63,6 +54,10 @@ pub struct Measurement {
     /// If it counts deliveries that fell behind, those inside its period per run. Only they count for a rate.
     pub completed: Option<f64>,
     pub scope: Option<ScopeFacts>,
+    /// If it covers only one period of a run that has messages in several.
+    pub period: Option<Period>,
+    /// For a count of lost or delivered messages, that of the period which has lost the largest share.
+    pub worst_period: Option<Box<Measurement>>,
     /// The messages that it covers in all seeds together, unless it covers the whole run.
     messages: Option<u64>,
     /// Of a percentile other than the maximum.
@@ -92,6 +87,8 @@ impl Measurement {
             is_lower_bound: false,
             completed: None,
             scope: None,
+            period: None,
+            worst_period: None,
             messages: None,
             samples: None,
         }
@@ -105,6 +102,8 @@ pub struct Metrics {
     /// The ids of the figures that hold a count for each name, such as `losses`. A name whose count is zero
     /// has no metric.
     counters: BTreeSet<&'static str>,
+    /// Of all seeds together.
+    pub account: Account,
     /// Messages per run, including the warm-up.
     pub messages: f64,
     /// The length of the measured time per run.
@@ -112,7 +111,7 @@ pub struct Metrics {
     /// Messages per second in it. Only a protection with an instrument has these.
     pub offered_per_s: Option<f64>,
     pub goodput_per_s: Option<f64>,
-    /// The metrics `undelivered` and `refused`, as fractions of the offered messages.
+    /// The metrics `undelivered` and `refused`, as fractions of the messages of their worst period.
     pub undelivered_share: f64,
     pub refused_share: f64,
     /// Whether the backlog kept growing throughout the measured time.
@@ -131,8 +130,6 @@ pub struct Metrics {
     pub effects: BTreeMap<String, (FaultEffect, Option<Removal>)>,
     /// Whether senders share nodes. Those skip work, such as a first lease, so each latency is a lower bound.
     pub shares_nodes: bool,
-    /// Whether a receiver admitted mail, which is service even if its application never took any.
-    has_admitted_mail: bool,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
     /// The number of seeds, and at least 1. It is a float because totals are divided by it.
@@ -162,10 +159,14 @@ impl Metrics {
         })
     }
 
-    /// The share of the messages that were refused or lost for this reason. Some reasons are counted as both.
+    /// The largest share of the messages of a period that were refused or lost for this reason.
     pub fn lost_share(&self, reason: &str) -> f64 {
-        let share = |id: &str| self.get(&metric_name(&format!("{id}.{reason}"))).map_or(0.0, Metric::share);
-        share(REFUSED_MESSAGES).max(share("losses"))
+        self.account.worst_share(|loss| loss.is_due_to(reason)).fraction()
+    }
+
+    /// Which of the `limits` has cost the most messages.
+    pub fn binding_limit(&self, limits: Vec<Limit>) -> Option<LimitRefusal> {
+        LimitRefusal::binding(&self.account, limits, |gauge| self.use_of(gauge.id()))
     }
 
     /// The number of messages that a metric covers, in all seeds together.
@@ -180,7 +181,8 @@ impl Metrics {
 
     /// Whether complete runs offered messages in their measured time, and neither delivered nor admitted any.
     pub fn delivers_nothing(&self) -> bool {
-        !self.has_ended_early && !self.has_admitted_mail && self.undelivered_share >= 1.0
+        let lost_share = self.account.share_in(Period::Measured, |_| true).fraction();
+        !self.has_ended_early && self.account.admitted_mail == 0 && lost_share >= 1.0
     }
 
     /// The heading of the figure with this id.

@@ -1,12 +1,10 @@
 //! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
 
 use super::{Aggregate, Measurement, Metric, Metrics, metric_name};
-use groundhog_sim::internal::latency::{LADDER, allowed};
+use groundhog_sim::internal::latency::{LADDER, Latency, MAXIMUM, allowed, nearest_rank};
+use groundhog_sim::internal::metrics::{Period, Share};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
-
-/// Percentiles are given in parts per 100,000: p99 is 99,000, and the maximum is 100,000.
-const RANK_SCALE: u64 = 100_000;
 
 /// What a percentile was computed from.
 #[derive(Clone, Debug)]
@@ -16,8 +14,7 @@ pub(super) struct PercentileSamples {
     undelivered: u64,
     /// Including the undelivered ones.
     total: u64,
-    /// Which percentile it is, in parts of [`RANK_SCALE`].
-    per_100_000: u64,
+    per_100_000: u32,
 }
 
 /// A requirement on a percentile, restated as one on the share of late messages: `p99<100ms` means that at
@@ -35,14 +32,14 @@ pub struct Lateness {
 impl Measurement {
     /// If it is a percentile other than the maximum: the percentage above it, such as 1 for p99.
     pub fn percent_above(&self) -> Option<f64> {
-        Some(100.0 * (RANK_SCALE - self.samples.as_ref()?.per_100_000) as f64 / RANK_SCALE as f64)
+        Some(100.0 * f64::from(MAXIMUM - self.samples.as_ref()?.per_100_000) / f64::from(MAXIMUM))
     }
 
     /// Whether it is a percentile with a value, but fewer than ten samples above it.
     pub fn is_sparse(&self) -> bool {
-        self.samples.as_ref().is_some_and(|samples| {
-            samples.total > 0 && !allowed(samples.total, samples.per_100_000, RANK_SCALE)
-        })
+        self.samples
+            .as_ref()
+            .is_some_and(|samples| samples.total > 0 && !allowed(samples.total, samples.per_100_000))
     }
 
     /// If it is a percentile: the latency in nanoseconds that at most `percent` of its messages exceed. `None` if more
@@ -70,10 +67,10 @@ impl Metrics {
     }
 
     /// A percentile in nanoseconds of only the delivered messages, if there are any.
-    pub fn latency_of_delivered(&self, percent: u64) -> Option<u64> {
+    pub fn latency_of_delivered(&self, percent: u32) -> Option<u64> {
         // All percentiles have the same samples.
         let PercentileSamples { delivered, .. } = self.measurement("p50")?.samples.as_ref()?;
-        percentile(delivered, 0, percent * RANK_SCALE / 100).map(|ns| ns as u64)
+        percentile(delivered, 0, percent * MAXIMUM / 100).map(|ns| ns as u64)
     }
 
     /// Narrows the range of a percentile or a maximum from a bucket of its histogram to the exact latency.
@@ -81,9 +78,30 @@ impl Metrics {
         let measurement = self.by_name.get_mut(&metric_name(name)).expect("it has been added");
         // Without a range, it is infinite or has no samples.
         let (Some(range), Some(total)) = (&mut measurement.range, measurement.messages) else { return };
-        let per_100_000 = measurement.samples.as_ref().map_or(RANK_SCALE, |samples| samples.per_100_000);
-        let rank = (total * per_100_000).div_ceil(RANK_SCALE);
+        let per_100_000 = measurement.samples.as_ref().map_or(MAXIMUM, |samples| samples.per_100_000);
+        let rank = nearest_rank(total, per_100_000);
         *range = [*delivered_ns.to_vec().select_nth_unstable(rank as usize - 1).1 as f64; 2];
+    }
+
+    /// A percentile also bounds the losses, which must hold in each period. Each one that the `lost` messages of another
+    /// period make infinite therefore becomes that of their period.
+    pub(super) fn replace_lost_percentiles(&mut self, lost: Share) {
+        let mut delivered = Latency::default().from_intended;
+        delivered.record_n(0, lost.offered - lost.messages).expect("the histogram resizes itself");
+        let mut of_period = Self::default();
+        of_period.add_percentiles(
+            &|label| Some(label.to_owned()),
+            &delivered,
+            lost.messages,
+            Some(lost.period),
+        );
+        let is_infinite =
+            |measurement: &Measurement| matches!(measurement.metric, Metric::Time(Some(f64::INFINITY)));
+        for (name, measurement) in of_period.by_name {
+            if is_infinite(&measurement) && !is_infinite(&self.by_name[&name]) {
+                self.by_name.insert(name, measurement);
+            }
+        }
     }
 
     /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each under the name that `name_of` makes of its
@@ -93,8 +111,9 @@ impl Metrics {
         name_of: &dyn Fn(&str) -> Option<String>,
         delivered: &Histogram<u64>,
         undelivered: u64,
+        period: Option<Period>,
     ) {
-        let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
+        let ladder = LADDER.iter().map(|step| (step.label, step.per_100_000));
         // Iterating over a histogram visits its empty buckets too, so do that only once.
         let buckets: Arc<[_]> = delivered
             .iter_recorded()
@@ -102,16 +121,17 @@ impl Metrics {
             .collect();
         let total = delivered.len() + undelivered;
         let shares_nodes = self.shares_nodes;
-        for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", RANK_SCALE)]) {
+        for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", MAXIMUM)]) {
             let Some(name) = name_of(label) else { continue };
             let ns = percentile(&buckets, undelivered, per_100_000);
             let measurement = self.add(&name, Metric::Time(ns));
             measurement.messages = Some(total);
+            measurement.period = period;
             if let Some(top) = ns.filter(|ns| ns.is_finite()) {
                 measurement.range = Some([delivered.lowest_equivalent(top as u64) as f64, top]);
                 measurement.is_lower_bound = shares_nodes;
             }
-            if per_100_000 < RANK_SCALE {
+            if per_100_000 < MAXIMUM {
                 measurement.aggregate = Aggregate::Percentile;
                 measurement.samples = Some(PercentileSamples {
                     delivered: Arc::clone(&buckets),
@@ -126,9 +146,9 @@ impl Metrics {
 
 /// The nearest-rank percentile in nanoseconds, with undelivered messages as infinitely late. `None` without
 /// messages.
-fn percentile(delivered: &[(u64, u64)], undelivered: u64, per_100_000: u64) -> Option<f64> {
+fn percentile(delivered: &[(u64, u64)], undelivered: u64, per_100_000: u32) -> Option<f64> {
     let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
-    at_rank(delivered, (total * per_100_000).div_ceil(RANK_SCALE))
+    at_rank(delivered, nearest_rank(total, per_100_000))
 }
 
 /// The latency of the message with this rank, from 1 for the fastest.
@@ -152,9 +172,9 @@ mod tests {
 
     #[test]
     fn undelivered_messages_are_infinitely_late() {
-        const P50: u64 = 50_000;
-        const P99: u64 = 99_000;
-        const MAX: u64 = RANK_SCALE;
+        const P50: u32 = 50_000;
+        const P99: u32 = 99_000;
+        const MAX: u32 = MAXIMUM;
         for (undelivered, expected) in [(0, None), (1, Some(f64::INFINITY))] {
             assert_eq!(percentile(&[], undelivered, P50), expected);
         }

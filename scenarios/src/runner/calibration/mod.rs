@@ -21,6 +21,7 @@ use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;
+use groundhog_sim::internal::latency::nearest_rank;
 use groundhog_sim::internal::world::disk::SECTOR_BYTES;
 use spread::Spread;
 use std::collections::BTreeMap;
@@ -185,10 +186,10 @@ fn allocation_unit_bytes(directory: &Path) -> std::io::Result<u64> {
 }
 
 /// The nearest-rank percentile of at least one sample.
-pub fn percentile_of(samples: &[u64], percent: usize) -> u64 {
+pub fn percentile_of(samples: &[u64], percent: u32) -> u64 {
     let mut sorted = samples.to_vec();
     sorted.sort_unstable();
-    sorted[(sorted.len() * percent).div_ceil(100).saturating_sub(1)]
+    sorted[(nearest_rank(sorted.len() as u64, percent * 1_000) as usize).saturating_sub(1)]
 }
 
 /// Warns if real times are inflated by a build without full optimisation.

@@ -1,11 +1,12 @@
 //! Executes single runs of a campaign, and adds them to its tally.
 
 use super::monitor::Monitor;
-use super::required::{Required, Standing};
+use super::required::Required;
 use super::tally::{RunSummary, Tally};
 use super::{Campaign, Repeat, has_first_violation, signals};
 use crate::process::clock::Instant;
 use crate::runner::triage::{Judgement, Novelty, Triage};
+use groundhog_reports::internal::requirement::Standing;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::plan::Plan;
 use std::any::Any;
@@ -93,7 +94,6 @@ impl<'a> Execution<'a> {
             }
             let mut required = Required::default();
             if let Ok((outcome, _)) = &result {
-                let requirements = targets[target].requirements_of(&plan);
                 let is_known = |text: &str| {
                     let Some(older) = older else { return false };
                     older.accepts(text)
@@ -106,7 +106,7 @@ impl<'a> Execution<'a> {
                                 && older.misses(text, plan, outcome.events, run_settings)
                         })
                 };
-                required = Required::of_run(requirements, (&plan, outcome), recording.as_ref(), is_known);
+                required = Required::of_run(&targets[target], (&plan, outcome), recording.as_ref(), is_known);
                 // The stop may have kept the older build from showing that a miss is known.
                 let has_miss = required.worst() == Some(Standing::Missed);
                 if has_miss && older.is_some() && self.must_skip_run() {

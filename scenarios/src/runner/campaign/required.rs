@@ -1,24 +1,15 @@
 //! Judges each seed by the requirements of its scenario, and keeps the worst one.
 
+use crate::input::targets::Target;
 use crate::requirements::judgement::judge_seed;
 use crate::requirements::requirement::Requirement;
 use crate::runner::recording::Recording;
 use groundhog_reports::Totals;
+use groundhog_reports::internal::requirement::Standing;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// From best to worst.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Standing {
-    Met,
-    /// The last good night would have missed it too.
-    Known,
-    Missed,
-    /// The run has no such metric, or not in that unit.
-    Invalid,
-}
 
 /// The seeds that were judged by one requirement.
 #[derive(Clone, Serialize, Deserialize)]
@@ -46,11 +37,12 @@ pub struct Required(pub BTreeMap<String, JudgedSeeds>);
 impl Required {
     /// Judges nothing unless the run has passed, because a violation or an early end distorts its metrics.
     pub(super) fn of_run(
-        requirements: &[Requirement],
+        target: &Target,
         (plan, outcome): (&Plan, &Outcome),
         recording: Option<&Recording>,
         is_known: impl Fn(&str) -> bool,
     ) -> Self {
+        let requirements = target.requirements_of(plan);
         let mut required = Self::default();
         if requirements.is_empty() || !outcome.has_passed() {
             return required;
@@ -61,11 +53,14 @@ impl Required {
             scoped.push(metric.measure(messages, outcome.covered));
         }
         let totals = Totals::of_run(plan, outcome, /* failed_determinism_check */ false);
-        for (requirement, judgement) in requirements.iter().zip(judge_seed(requirements, &totals, &scoped)) {
+        let judgements =
+            judge_seed(requirements, &totals, &scoped, |check, metrics| target.doubt(check, metrics));
+        for (requirement, judgement) in requirements.iter().zip(judgements) {
             let standing = match &judgement {
-                Ok(judgement) if judgement.is_met => Standing::Met,
-                Ok(_) if is_known(&requirement.text) => Standing::Known,
-                Ok(_) => Standing::Missed,
+                Ok(judgement) if judgement.standing == Standing::Missed && is_known(&requirement.text) => {
+                    Standing::Known
+                }
+                Ok(judgement) => judgement.standing,
                 Err(_) => Standing::Invalid,
             };
             let badness = judgement.as_ref().ok().and_then(|judgement| judgement.badness(requirement));

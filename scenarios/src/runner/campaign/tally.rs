@@ -4,7 +4,7 @@
 //! Nightly runs save these results, in order to resume later or to merge shards.
 
 use super::RunResult;
-use super::required::{Required, Standing};
+use super::required::Required;
 use crate::process::external;
 use crate::requirements::judgement::WorstSeeds;
 use crate::requirements::metrics::Metrics;
@@ -12,6 +12,7 @@ use crate::requirements::requirement::Requirement;
 use crate::requirements::scope::{self, ScopedMetric, ScopedTotal};
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
+use groundhog_reports::internal::requirement::Standing;
 use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -106,6 +107,7 @@ impl RunSummary {
     pub(super) fn record_requirements(&mut self, required: &Required) {
         match required.worst() {
             Some(Standing::Known) => self.totals.record_known_failure(),
+            Some(Standing::NotJudged) => self.totals.setup.unjudged_seeds = 1,
             Some(Standing::Missed) => self.totals.record_missed_requirement(),
             Some(Standing::Met | Standing::Invalid) | None => return,
         }
@@ -124,6 +126,7 @@ impl RunSummary {
             });
             self.totals.causes.insert(judgement.violations[0].invariant, Cause { seeds: 1, broken });
         } else {
+            self.totals.setup.known_violations = 1;
             self.totals.record_known_failure();
         }
     }

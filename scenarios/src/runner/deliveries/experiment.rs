@@ -9,7 +9,6 @@ use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::{RunSettings, simulate_unchecked};
 use groundhog_sim::internal::words::{count, counted};
-use groundhog_sim::metrics::MAIL_TAKING;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde_json::Value;
@@ -71,22 +70,9 @@ pub struct Delivery {
 }
 
 impl Delivery {
+    /// It shares the reader of the older build, so that both sides count and round alike.
     fn of(outcome: &Outcome) -> Self {
-        let measured = outcome.measurements();
-        let mut reasons = BTreeMap::new();
-        for (reason, messages) in outcome.losses.clone().into_iter().chain(measured.refused.iter()) {
-            *reasons.entry(reason.to_owned()).or_default() += messages;
-        }
-        let faults =
-            measured.effects.iter().map(|effect| (effect.kind.to_owned(), effect.traced.undelivered()));
-        Self {
-            offered: outcome.intended,
-            delivered: outcome.dispatched,
-            untaken: measured.effect(MAIL_TAKING).map_or(0, |effect| effect.traced.waiting),
-            reasons,
-            faults: faults.collect(),
-            times: Times::of(outcome),
-        }
+        Self::read(&outcome.values()).expect("an outcome counts its messages")
     }
 
     /// A build that is offered fewer messages, as in a closed loop, delivers fewer without losing any. So the

@@ -116,9 +116,14 @@ impl DeliveryTally {
         (part.of > 0).then_some(part)
     }
 
-    /// Whether the older build has failed on every plan.
-    pub fn is_unchecked(&self) -> bool {
-        self.compared() == 0 && !self.unanswered.is_empty()
+    /// The failure for an older build that has failed on every plan.
+    pub fn unchecked_failure(&self) -> Option<Failure> {
+        let why = self.unanswered.keys().next().filter(|_| self.compared() == 0)?;
+        Some(Failure::new(
+            Exit::Incomplete,
+            PART,
+            format!("no plan was compared, because the older build {why}"),
+        ))
     }
 
     /// One line, unless there is no older build.

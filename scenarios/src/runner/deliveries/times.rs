@@ -1,7 +1,5 @@
 //! Compares the latencies of two builds, and their longest time from a restart until the node is ready.
 
-use groundhog_sim::internal::metrics::RECOVERY;
-use groundhog_sim::outcome::Outcome;
 use std::collections::BTreeMap;
 
 /// A clearly longer time has risen by this share, and by more than a few flushes.
@@ -13,13 +11,6 @@ const MIN_RISE_NS: u64 = 5_000_000;
 pub struct Times(pub BTreeMap<String, (u64, u64)>);
 
 impl Times {
-    /// It shares the reader of the older build, so that both sides are rounded alike.
-    pub fn of(outcome: &Outcome) -> Self {
-        let mut figures = outcome.figures.clone();
-        figures.retain(|id, _| ["latency", RECOVERY].contains(id));
-        Self::read(&Outcome { figures, ..Outcome::default() }.values())
-    }
-
     pub fn names(&self) -> impl Iterator<Item = &String> {
         self.0.keys()
     }

@@ -172,10 +172,12 @@ impl Diagnostics {
     pub fn exit(&self) -> Exit {
         if self.disagreements.count > 0 {
             Exit::Broken
-        } else if self.errors().is_empty() {
-            Exit::Passed
-        } else {
+        } else if !self.errors().is_empty() {
             Exit::Wrong
+        } else if !self.warnings().is_empty() {
+            Exit::Incomplete
+        } else {
+            Exit::Passed
         }
     }
 
@@ -213,6 +215,15 @@ impl Diagnostics {
             let names = list_names(self.extra_fields.iter());
             notes.push(format!("ignored extra fields: {names} (--strict rejects them)"));
         }
+        if let Some((position, step_ms)) = self.backward_steps.first {
+            let noun = self.position_noun;
+            notes.push(format!(
+                "time runs backwards at {}, first at {noun} {position} by {} ms. This is judged as a \
+                 clock step. If the log is out of order, sort it by `at_ms`.",
+                counted(self.backward_steps.count, noun),
+                count(step_ms),
+            ));
+        }
         if self.has_colours {
             notes.push("ignored terminal colour codes".to_owned());
         }
@@ -231,17 +242,10 @@ impl Diagnostics {
         notes
     }
 
+    /// The reasons why the verdicts may be wrong.
     fn warnings(&self) -> Vec<String> {
         let noun = self.position_noun;
         let mut warnings = Vec::new();
-        if let Some((position, step_ms)) = self.backward_steps.first {
-            warnings.push(format!(
-                "time runs backwards at {}, first at {noun} {position} by {} ms. This is judged as a \
-                 clock step. If the log is out of order, sort it by `at_ms`.",
-                counted(self.backward_steps.count, noun),
-                count(step_ms),
-            ));
-        }
         for (field, (position, unit)) in &self.suspected_units {
             let expected = if field.ends_with("_ms") { "milliseconds" } else { "seconds" };
             warnings.push(format!(

@@ -163,10 +163,10 @@ impl History {
     }
 
     /// `None` if no run has passed, or only with a release that recorded no scenarios.
-    pub fn last_good_night(&self, targets: &[Target]) -> Option<LastGoodNight> {
-        let last_good = self.entries.iter().rfind(|entry| entry.night.verdict == Exit::Passed.verdict())?;
-        let scenarios = self.good_scenarios();
-        (!scenarios.is_empty()).then(|| LastGoodNight::new(&last_good.bugs, &scenarios, targets))
+    pub fn last_good_night(&self, targets: &[Target]) -> LastGoodNight {
+        let last_good = self.entries.iter().rfind(|entry| entry.night.verdict == Exit::Passed.verdict());
+        // Until a night has passed, every scenario is new, and so is every failure.
+        LastGoodNight::new(last_good.map_or(&[], |entry| &entry.bugs), &self.good_scenarios(), targets)
     }
 
     pub fn known_periods(&self) -> Vec<KnownPeriod<'_>> {

@@ -53,10 +53,11 @@ pub fn add_saved(results: &Results<'_>, mut saved: Saved, folder: &Path) {
         .iter_mut()
         .zip(saved.by_target)
         .for_each(|(target_results, other)| target_results.add(other));
-    let Saved { parts, failures, detected_after, trend_metrics, backlog, next_sweep_turn, .. } = saved;
+    let Saved { parts, failures, known, detected_after, trend_metrics, backlog, next_sweep_turn, .. } = saved;
     results.phases().merge(Phases {
         parts,
         failures,
+        known,
         detected_after,
         trend_metrics,
         backlog,

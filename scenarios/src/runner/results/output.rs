@@ -80,7 +80,6 @@ impl Results<'_> {
         write_files(folder.path(), &self.files_of_phases())?;
         let timelines = self.violations.timelines();
         let nights = history::nights_for_report(self, &contents);
-        let requirements = self.requirement_results();
         let shrunk_invariants = self.violations.shrunk_invariants();
         let (scenario_times, part_times) = self.timing.of_report(&contents, &self.tally());
         let report = Report {
@@ -91,7 +90,6 @@ impl Results<'_> {
             shrunk_invariants: &shrunk_invariants,
             timelines: &timelines,
             nights: &nights,
-            requirements: &requirements,
             ..report
         };
         let path = write(folder.path(), &report, is_running)?;
@@ -152,13 +150,7 @@ impl Results<'_> {
         }
         let failures = unfinished::with_one_verdict(self, &contents.failures, state);
         statistics::print(self, &report, report_path.as_deref());
-        self.scenario_requirements().note_unchecked();
         self.note_unused_acceptances(&contents.known);
-        if self.delivery_tally().is_unchecked() {
-            text::err(
-                "warning: no deliveries were compared, because the older build could not run any plan\n",
-            );
-        }
         let follows_a_failure = self.is_nightly();
         let exit = print_with_featured_diagram(&failures, self.summary_options.json, follows_a_failure);
         print_known_failures(&contents.known, self.summary_options.json);

@@ -12,6 +12,8 @@ pub struct Phases {
     pub(super) parts: Vec<Part>,
     /// The failures of those parts.
     pub(super) failures: Vec<Failure>,
+    /// Their failures that an older build has too.
+    pub known: Vec<Failure>,
     /// The work that a nightly run had no time for, and leaves to the next.
     pub backlog: Backlog,
     /// Where the case sweeps of the next nightly run begin.
@@ -48,6 +50,7 @@ impl Phases {
             add_to_same_phase(&mut self.parts, part);
         }
         self.add_failures(other.failures);
+        self.known.extend(other.known);
         self.detected_after.extend(other.detected_after);
         self.trend_metrics.extend(other.trend_metrics);
         self.backlog.merge(other.backlog);

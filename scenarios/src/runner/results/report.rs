@@ -7,9 +7,9 @@ use super::{Results, State, history};
 use crate::process::invocation::quote;
 use crate::process::print::text;
 use crate::runner::campaign::monitor::Reason;
-use crate::runner::campaign::required::Standing;
 use crate::runner::campaign::tally::Tally;
-use groundhog_reports::internal::requirement::RequirementResult;
+use crate::runner::slowdowns::SLOWDOWN;
+use groundhog_reports::internal::requirement::{RequirementResult, Standing};
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, exit};
 use groundhog_sim::internal::words::counted;
 
@@ -21,6 +21,7 @@ pub(super) struct ReportContents {
     pub failures: Vec<Failure>,
     /// The failures that the older build has too.
     pub known: Vec<Failure>,
+    pub requirements: Vec<RequirementResult>,
 }
 
 impl Results<'_> {
@@ -33,6 +34,7 @@ impl Results<'_> {
         let with_accept_hint =
             |failure: Failure| self.with_accept_hint(failure.clone(), [failure.what.as_str()]);
         failures.extend(requirements.failures(Standing::Missed).into_iter().map(with_accept_hint));
+        failures.extend(requirements.failures(Standing::NotJudged));
         for cause in &causes {
             // A run that did not repeat when it was shrunk is also reported as nondeterministic.
             if let Some(ShrinkResult::Flaky(flaky)) = self.violations.examined().minimal(cause) {
@@ -54,6 +56,15 @@ impl Results<'_> {
         if matches!(state, State::Done) {
             let not_started = self.seeds.not_started_failure(self.shard_set.as_ref());
             failures.extend(not_started.map(|failure| failure.repeat(&self.repeat_all_command)));
+        }
+        // These only explain why something is no pass.
+        if matches!(state, State::Done) && !exit(&failures).is_failed() {
+            let mut doubts = Vec::from_iter(self.delivery_tally().unchecked_failure());
+            for scenario in scenarios {
+                let failure = |doubt| Failure::new(Exit::Incomplete, &scenario.totals.scenario, doubt);
+                doubts.extend(scenario.doubts().into_iter().map(failure));
+            }
+            failures.extend(doubts.into_iter().map(|failure| failure.repeat(&self.repeat_all_command)));
         }
         // Print this last, because it explains the other incomplete results.
         if let State::Stopped(reason) = state {
@@ -97,7 +108,12 @@ impl Results<'_> {
         if self.delivery_tally().builds.is_empty() {
             return failure;
         }
-        let names = quote(&Vec::from_iter(names).join(";"));
+        let mut names = Vec::from_iter(names);
+        // The same change often moves the metrics of a baseline, which would fail that night too.
+        if self.phases().failures.iter().any(|other| other.what == SLOWDOWN) {
+            names.push(SLOWDOWN);
+        }
+        let names = quote(&names.join(";"));
         let scope = "all failures with these names. If that run passes, later runs compare with its build and scenarios, so any \
             failure that it overlooked becomes known too. For a recipe, put the names in ACCEPT";
         failure
@@ -150,12 +166,13 @@ impl Results<'_> {
         let mut known = self.violations.known_failures();
         known.extend(requirements.failures(Standing::Known));
         known.extend(self.delivery_failures(/* are_accepted */ true));
-        let mut contents = ReportContents { scenarios, parts, failures, known };
+        known.extend(self.phases().known.clone());
+        let mut contents =
+            ReportContents { scenarios, parts, failures, known, requirements: self.requirement_results() };
         history::add_commits(self, &mut contents);
         contents
     }
 
-    /// The rows of the report's table of requirements.
     pub(super) fn requirement_results(&self) -> Vec<RequirementResult> {
         let mut rows = self.required.get().cloned().unwrap_or_default();
         rows.extend(self.scenario_requirements().table());
@@ -173,6 +190,7 @@ impl Results<'_> {
             failures,
             exit: exit(failures),
             known: &contents.known,
+            requirements: &contents.requirements,
             ..Report::default()
         }
     }

@@ -2,16 +2,14 @@
 //! of the report.
 
 use super::Results;
-use crate::input::steady_state;
 use crate::input::targets::Target;
-use crate::process::print::text;
 use crate::requirements::column::{Aggregate, Unit};
 use crate::requirements::judgement::Judgement;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement, Side};
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use groundhog_reports::internal::one_line;
-use groundhog_reports::internal::requirement::{Charted, RequirementResult};
+use groundhog_reports::internal::requirement::{Charted, RequirementResult, Standing};
 use groundhog_reports::{Exit, Failure, Part, exit};
 use groundhog_sim::internal::latency::LADDER;
 use groundhog_sim::internal::program::DirectVerdict;
@@ -28,8 +26,8 @@ pub fn has_unknown_metric(tally: &Tally, requirements: &[Requirement]) -> Option
     Some(requirements.iter().any(|requirement| requirement.cannot_resolve(&runs)))
 }
 
-/// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
-/// is met. Warns if the runs were too short to show that it stays met.
+/// Adds a failure for each requirement that a scenario misses or cannot show, and returns a description of each one that
+/// is met.
 pub fn check(results: &Results<'_>, requirements: &[Requirement]) -> Vec<String> {
     let targets = results.seeds.targets;
     if requirements.is_empty() {
@@ -61,39 +59,41 @@ pub fn check(results: &Results<'_>, requirements: &[Requirement]) -> Vec<String>
         for (target_results, metrics, target) in &measured {
             let scenario = &target_results.totals.scenario;
             let seeds = target_results.totals.seeds;
-            let judgement = Judgement::of(&check, metrics, seeds);
-            let mut holds = judgement.is_met;
+            let worst_seed =
+                target_results.worst_seeds.get(index).filter(|_| seeds > 1 && !requirement.needs_survey());
+            let mut judgement = Judgement::of(&check, metrics, seeds);
+            if let Some((_, worst)) = worst_seed
+                && check.is_of_each_seed()
+            {
+                judgement.standing = judgement.standing.max(worst.standing);
+            }
+            let judgement = judgement.unless(|| target.doubt(&check, metrics));
+            let mut standing = judgement.standing;
             let mut observed = judgement.to_string();
             if let Some(test) =
                 results.survey.get().and_then(|survey| survey.direct_tests.get(&requirement.text))
             {
                 observed =
                     format!("{} by the search; in a direct test, {}", judgement.observed, test.description);
-                holds = match test.verdict {
-                    DirectVerdict::Held => holds || requirement.side() == Some(Side::Lower),
-                    DirectVerdict::HeldWithReplays => holds,
-                    DirectVerdict::Missed => false,
+                standing = match test.verdict {
+                    DirectVerdict::Held if requirement.side() == Some(Side::Lower) => Standing::Met,
+                    DirectVerdict::Held | DirectVerdict::HeldWithReplays => standing,
+                    DirectVerdict::Missed => Standing::Missed,
                 };
             }
-            if seeds > 1 && !requirement.needs_survey() {
-                observed += &worst_seed_clause(&check, &judgement, target_results.worst_seeds.get(index));
+            if standing != Standing::NotJudged {
+                observed += &worst_seed_clause(&check, &judgement, worst_seed);
             }
-            if let Some(doubt) = check.untraced_doubt(metrics) {
-                let warning =
-                    format!("warning: {} may not hold in {}: {doubt}", requirement.text, one_line(scenario));
-                text::err(text::wrapped(&warning, text::width(), 0) + "\n");
-            }
-            let mut result = RequirementResult::new(scenario, &requirement.text, &observed, holds);
+            let mut result = RequirementResult::new(scenario, &requirement.text, &observed, standing);
             result.line = charted_quantity(&check).map(|quantity| (quantity, requirement.threshold));
             rows.push(result);
             if targets.len() > 1 {
                 observed = format!("in {}, {observed}", one_line(scenario));
             }
-            if holds {
+            if standing == Standing::Met {
                 met.push(format!("{}: {observed}", requirement.text));
-                warn_if_unsteady(target, &check, metrics);
             } else {
-                let failure = Failure::new(Exit::Slow, &requirement.text, observed);
+                let failure = Failure::new(standing.exit(), &requirement.text, observed);
                 failures.push(failure.repeat(&results.repeat_all_command));
             }
         }
@@ -128,17 +128,5 @@ fn charted_quantity(check: &Check) -> Option<Charted> {
         ("goodput" | "offered" | "delivered", Unit::PerSecond) => Some(Charted::MessageRate),
         ("peak-backlog.peak", Unit::Number) => Some(Charted::Backlog),
         _ => None,
-    }
-}
-
-fn warn_if_unsteady(target: &Target, check: &Check, metrics: &Metrics) {
-    let Some(scenario) = target.as_scenario() else { return };
-    if let Some(doubt) = steady_state::doubt(scenario, std::slice::from_ref(check), metrics) {
-        let warning = format!(
-            "warning: {} may not hold in the steady state of {}: {doubt}",
-            check.requirement.text,
-            one_line(&scenario.name)
-        );
-        text::err(text::wrapped(&warning, text::width(), 0) + "\n");
     }
 }

@@ -198,8 +198,15 @@ pub(super) fn write_run_report(
     }
     // A single seed has no coverage targets, so it needs no reason for not judging them.
     let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
-    let contents =
-        ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures, known: Vec::new() };
+    // Requirements are judged over all seeds.
+    let requirements = if results.folders.is_single_run { results.requirement_results() } else { Vec::new() };
+    let contents = ReportContents {
+        scenarios: vec![scenario],
+        parts: Vec::new(),
+        failures,
+        known: Vec::new(),
+        requirements,
+    };
     let repeat = (results.seeds.repeat)(target, plan.seed);
     // The command of one seed leaves out the requirements.
     let has_requirements = results.folders.is_single_run && results.required.get().is_some();
@@ -207,8 +214,6 @@ pub(super) fn write_run_report(
     let trace = recording.and_then(|recording| recording.trace.as_deref());
     let report = Report { command, run: Some(run), trace, ..results.report(&contents) };
     let timelines = results.violations.timelines();
-    // Requirements are judged over all seeds.
-    let requirements = if results.folders.is_single_run { results.requirement_results() } else { Vec::new() };
     let shrunk_invariants = results.violations.shrunk_invariants();
     let folder = results.folders.folder(plan)?;
     let follow = |message: MessageId| {
@@ -220,7 +225,6 @@ pub(super) fn write_run_report(
         messages: recording.map(|recording| (&recording.messages, &follow as _)),
         shrunk_invariants: &shrunk_invariants,
         timelines: &timelines,
-        requirements: &requirements,
         ..report
     };
     // An interim report would omit the chart and histogram files.

@@ -46,6 +46,8 @@ pub struct Saved {
     pub(super) parts: Vec<Part>,
     /// The failures of the parts, and the reason for a stop.
     pub(super) failures: Vec<Failure>,
+    #[serde(default)]
+    pub(super) known: Vec<Failure>,
     /// False if the run was killed or interrupted.
     pub(super) is_over: bool,
     #[serde(rename = "smallest")]
@@ -139,8 +141,9 @@ pub(super) fn save(results: &Results<'_>, folder: &Path, state: State<'_>) -> Re
         State::Stopped(reason) if is_over => Some(results.stopped_failure(reason, &tally)),
         _ => None,
     };
-    let Phases { parts, mut failures, detected_after, trend_metrics, backlog, next_sweep_turn, .. } =
-        results.phases().clone();
+    let Phases {
+        parts, mut failures, known, detected_after, trend_metrics, backlog, next_sweep_turn, ..
+    } = results.phases().clone();
     failures.extend(stopped);
     let times = results.timing.times().clone();
     let minimal = results.violations.examined().minimal.clone();
@@ -153,6 +156,7 @@ pub(super) fn save(results: &Results<'_>, folder: &Path, state: State<'_>) -> Re
         by_target: tally.by_target.clone(),
         parts,
         failures,
+        known,
         is_over,
         minimal,
         detected_after,

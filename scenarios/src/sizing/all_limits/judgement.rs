@@ -2,11 +2,13 @@
 
 use super::study::{Runs, SUBJECT, Stop, Study};
 use super::ungauged;
-use crate::input::steady_state;
+use crate::input::invented_senders;
+use crate::input::{steady_state, traffic_log};
 use crate::requirements::metrics::Metrics;
-use crate::sizing::invented_senders;
-use crate::sizing::limit::{SLOTS, SizedLimit, find, refusing};
-use groundhog_reports::internal::measurement;
+use crate::requirements::requirement::Check;
+use crate::sizing::limit::{SLOTS, SizedLimit, find};
+use crate::sizing::objections::fault_name;
+use groundhog_reports::internal::{adjustment_lines, measurement};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::protection::Usage;
 
@@ -27,12 +29,53 @@ impl Study<'_> {
         }
     }
 
+    /// Why the runs at the recommended values do not prove them, although no sized limit has lost a message.
+    pub fn doubts(&self) -> Vec<String> {
+        let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return Vec::new() };
+        let mut doubts = Vec::new();
+        let mut unsized_limits = self.scenario.protection.all_limits();
+        unsized_limits.retain(|limit| limit.usage() == Usage::Unsized);
+        // A requirement on losses says how many are acceptable. No limit can prevent what a link or a fault loses.
+        if !self.checks.iter().any(Check::limits_losses) {
+            let refused = metrics.account.by_reason(|loss| loss.is_refusal() && loss.fault.is_none());
+            if let Some(refusal) =
+                metrics.binding_limit(unsized_limits).filter(|refusal| !refusal.is_due_to_faults)
+            {
+                doubts
+                    .push(format!("messages are still refused at {}; size it with --vary", refusal.names()));
+            } else if let Some((reason, _)) = refused.iter().max_by_key(|(_, messages)| **messages) {
+                doubts.push(format!(
+                    "messages are still refused, most often as {reason}; to accept some, pass --require 'undelivered<N%'"
+                ));
+            }
+        }
+        let mut adjustments = adjustments.clone();
+        adjustments.retain(|adjusted| !adjusted.harmless && find(&self.limits, &adjusted.key).is_none());
+        if !adjustments.is_empty() {
+            doubts.push(format!(
+                "settings were not applied as requested: {}",
+                adjustment_lines(&adjustments).join("; ")
+            ));
+        }
+        // A script can play in the warm-up of a long run, during which the gauges are read too.
+        if !steady_state::has_script(&self.scenario) {
+            for (kind, _) in metrics.met_traffic.iter().filter(|(_, touched)| !**touched) {
+                doubts.push(format!("no {} touched the measured traffic", fault_name(kind)));
+            }
+        }
+        doubts.extend(self.checks.iter().filter_map(|check| check.untraced_doubt(metrics)));
+        if traffic_log::is_doubtful(&self.scenario) {
+            doubts.push(traffic_log::OBJECTION.to_owned());
+        }
+        doubts
+    }
+
     /// Why the values of settled runs do not serve the load, with a remedy.
     pub fn shortfall(&self, Runs { metrics, ending, missing_headroom, .. }: &Runs) -> Option<String> {
         let mut causes = ending.symptoms();
         let mut declared = self.scenario.protection.all_limits();
         declared.retain(|limit| find(&self.limits, limit.name).is_some());
-        let refusing = refusing(declared, metrics).map_or_else(Vec::new, |refusal| refusal.limits);
+        let refusing = metrics.binding_limit(declared).map_or_else(Vec::new, |refusal| refusal.limits);
         let losing = refusing.iter().filter_map(|limit| find(&self.limits, limit.name));
         // Several limits can refuse for the same reason. A floor refuses only once the pool has.
         let losing = losing.max_by_key(|limit| is_short(limit));

@@ -2,14 +2,9 @@
 
 use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
 use super::study::{Runs, Study};
-use crate::input::steady_state::{cycle_after_script, has_script};
-use crate::sizing::bottleneck::most_frequent;
-use crate::sizing::limit::{
-    DISK, FLOOR, HEADROOM_PERCENT, SLOTS, STREAMS, SizedLimit, find, refusing, with_headroom,
-};
-use crate::sizing::objections::fault_name;
+use crate::input::steady_state::cycle_after_script;
+use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, SLOTS, STREAMS, SizedLimit, find, with_headroom};
 use crate::sizing::rise::elapsed;
-use groundhog_reports::internal::adjustment_lines;
 use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::plan::keys::streams::RELAYS;
 use groundhog_sim::internal::words::{count, counted};
@@ -119,38 +114,15 @@ impl Study<'_> {
         notes
     }
 
+    /// The risks that the recommended values leave beyond the load that was asked about.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return warnings };
-        let is_mostly_refused = 2.0 * metrics.refused_share > metrics.undelivered_share;
-        let cause = most_frequent(metrics, if is_mostly_refused { "refused-messages." } else { "losses." });
-        if let Some(cause) = cause.filter(|_| metrics.undelivered_share > 0.0) {
-            warnings.push(format!("Messages are still undelivered. The most frequent cause is {cause}."));
-        }
-        let mut unsized_limits = self.scenario.protection.all_limits();
-        unsized_limits.retain(|limit| limit.usage() == Usage::Unsized);
-        if let Some(refusal) = refusing(unsized_limits, metrics) {
-            warnings.push(format!("Messages are refused at {}. Size it with --vary.", refusal.names()));
+        if self.at_recommended.is_none() {
+            return warnings;
         }
         warnings.extend(self.held_back_limits());
         warnings.extend(self.overbooked_table());
         warnings.extend(self.small_disk());
-        let mut adjustments = adjustments.clone();
-        adjustments.retain(|adjusted| {
-            !adjusted.harmless && self.limits.iter().all(|limit| limit.path != adjusted.key)
-        });
-        if !adjustments.is_empty() {
-            warnings.push(format!(
-                "Settings were not applied as requested: {}.",
-                adjustment_lines(&adjustments).join("; ")
-            ));
-        }
-        // A script can play in the warm-up of a long run, during which the gauges are read too.
-        if !has_script(&self.scenario) {
-            for (kind, _) in metrics.met_traffic.iter().filter(|(_, touched)| !**touched) {
-                warnings.push(format!("No {} touched the measured traffic.", fault_name(kind)));
-            }
-        }
         if let Some((cycle, warmup_ms)) = cycle_after_script(&self.scenario, &self.gauge_checks()) {
             warnings.push(format!(
                 "The script plays before {cycle} has settled, and may need more later. To test that, move it after {warmup_ms} ms."

@@ -16,7 +16,7 @@ use crate::sizing::limit::{HEADROOM_PERCENT, PEERS, find, sender_table};
 use crate::sizing::output::{LABEL_WIDTH, Presentation};
 use groundhog_reports::internal::sizing::TableReport;
 use groundhog_reports::internal::{csv, labelled, table, write_files};
-use groundhog_reports::{Failure, ReportError};
+use groundhog_reports::{Exit, Failure, ReportError};
 use groundhog_sim::internal::metrics::UTILISATION;
 use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::protection::Limit;
@@ -119,7 +119,10 @@ impl Report {
             report.notes = [study.notes(|_| true), unknown].concat();
             report.warnings = study.warnings();
         }
-        Self { failures: study.failures, alternatives: study.alternatives, excerpt: study.excerpt, ..report }
+        let doubts = if study.failures.is_empty() { study.doubts() } else { Vec::new() };
+        let mut failures = study.failures;
+        failures.extend(doubts.into_iter().map(|doubt| Failure::new(Exit::Incomplete, SUBJECT, doubt)));
+        Self { failures, alternatives: study.alternatives, excerpt: study.excerpt, ..report }
     }
 
     /// The labels and texts below the table.

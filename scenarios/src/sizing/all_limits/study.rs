@@ -5,6 +5,7 @@ use super::excerpt::Excerpt;
 use super::variant::{self, Variant};
 use super::{advice, refill, ungauged};
 use crate::error::{CallError, Result};
+use crate::input::invented_senders;
 use crate::input::scenario_file::Setting;
 use crate::input::scenario_file::question::Question;
 use crate::input::steady_state::{self, cannot_be_diluted, has_script};
@@ -24,7 +25,7 @@ use crate::sizing::runs::{Runner, out_of_time_failure, require_options, run_comm
 use crate::sizing::sampling::Randomness;
 use crate::sizing::sequential::{LARGE_RUN_MESSAGES, Variation};
 use crate::sizing::trials::ran_to_end;
-use crate::sizing::{Arguments, invented_senders, rise};
+use crate::sizing::{Arguments, rise};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::TRAFFIC;

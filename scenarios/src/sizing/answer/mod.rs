@@ -55,7 +55,7 @@ impl Status {
     }
 }
 
-/// A reason to distrust an answer.
+/// Something to know before acting on an answer.
 #[derive(Serialize)]
 pub struct Warning {
     kind: &'static str,
@@ -87,6 +87,8 @@ pub struct Answer {
     /// Changes to the trials that cast no doubt on the answer.
     pub notes: Vec<String>,
     pub warnings: Vec<Warning>,
+    /// Why the answer is not proved.
+    pub doubts: Vec<String>,
 }
 
 impl Answer {
@@ -139,6 +141,7 @@ impl Answer {
             model: analysis.model_error(boundary),
             notes: Vec::new(),
             warnings: Vec::new(),
+            doubts: Vec::new(),
         };
         // An answer that is withheld has nothing to confirm or to warn about.
         let mut vouched = finding.filter(|_| status != Status::Inconclusive);
@@ -151,6 +154,7 @@ impl Answer {
             answer.proof = analysis.proof(&finding.decisive().answer_values());
             answer.notes = analysis.notes(finding);
             answer.warnings = analysis.warnings(finding);
+            answer.doubts = analysis.doubts(finding);
         }
         if status == Status::Stopped
             && let Some(Estimate { value, gauge }) = &search.estimate

@@ -1,7 +1,8 @@
-//! Finds the reasons to distrust an answer of `size` that are not serious enough to withhold it.
+//! Finds what a reader must know about an answer of `size`, and the reasons why it is printed but not proved.
 
 use super::{Analysis, Warning};
 use crate::input::steady_state::{Lengthening, cycle_after_script};
+use crate::input::traffic_log;
 use crate::sizing::experiment::assignments;
 use crate::sizing::objections::fault_name;
 use crate::sizing::relief::busy_resources;
@@ -15,18 +16,29 @@ use groundhog_sim::plan::Adjustment;
 const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high, and p99 up to four times too low";
 
 impl Analysis<'_> {
-    /// Every warning that applies to the search.
+    /// What the trials have shown beside the answer, or have left untested.
     pub(super) fn warnings(&self, finding: &Finding) -> Vec<Warning> {
         let warnings = [
             ("adjusted", self.describe_adjustments(finding, /* harmless */ false)),
-            ("missed-traffic", self.missed_traffic_warning()),
+            ("missed-traffic", self.missed_traffic()),
             ("fewer-deliveries", if self.limits_undelivered() { None } else { self.shortfall(finding) }),
             ("not-steady", self.early_script_warning(finding)),
-            ("not-monotonic", self.monotonicity_warning(finding)),
             ("few-samples", self.few_samples_warning(finding).or_else(|| self.single_seed_warning())),
-            ("never-counted", self.never_counted_warning().or_else(|| self.untraced_warning(finding))),
+            ("never-counted", self.never_counted_warning()),
         ];
         warnings.into_iter().filter_map(|(kind, message)| Some(Warning { kind, message: message? })).collect()
+    }
+
+    /// Why the answer may be wrong.
+    pub(super) fn doubts(&self, finding: &Finding) -> Vec<String> {
+        let is_log_doubtful =
+            self.trials.first().is_some_and(|trial| traffic_log::is_doubtful(&trial.scenario));
+        let doubts = [
+            self.reversals(finding),
+            self.untraced_cost(finding),
+            is_log_doubtful.then(|| traffic_log::OBJECTION.to_owned()),
+        ];
+        doubts.into_iter().flatten().collect()
     }
 
     /// What was changed for the trials without casting doubt on the answer.
@@ -124,9 +136,9 @@ impl Analysis<'_> {
         Some(format!("At {value}, settings were {change}: {}.", adjustment_lines(&adjustments).join("; ")))
     }
 
-    /// Warns of a kind of fault that never affected the measured traffic. This applies only without
+    /// Names a kind of fault that never affected the measured traffic. This applies only without
     /// requirements; with them, the answer is withheld instead.
-    fn missed_traffic_warning(&self) -> Option<String> {
+    fn missed_traffic(&self) -> Option<String> {
         if !self.checks.is_empty() {
             return None;
         }
@@ -167,8 +179,8 @@ impl Analysis<'_> {
         if self.experiment.is_decisive(Phase::Confirm) { "--confirm-seeds" } else { "--seeds" }
     }
 
-    /// Warns if the verdict changes more than once over the range.
-    fn monotonicity_warning(&self, finding: &Finding) -> Option<String> {
+    /// Lists the changes of the verdict over the range, if there are several.
+    fn reversals(&self, finding: &Finding) -> Option<String> {
         let boundaries = finding.searched.boundaries();
         // Between `clearly_bad` and the answer, noise decides the verdict, so reversals there need no
         // warning.
@@ -231,7 +243,7 @@ impl Analysis<'_> {
         Some(format!("No trial counted {}, so it was taken as 0.", uncounted.name))
     }
 
-    fn untraced_warning(&self, finding: &Finding) -> Option<String> {
+    fn untraced_cost(&self, finding: &Finding) -> Option<String> {
         let doubt = |trial: &Trial| self.checks.iter().find_map(|check| check.untraced_doubt(&trial.metrics));
         let trial = self.representative(finding, |trial| doubt(trial).is_some())?;
         Some(format!("At {}, the cost may be higher: {}.", self.readable(trial.value), doubt(trial)?))

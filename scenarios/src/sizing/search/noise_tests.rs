@@ -54,8 +54,12 @@ impl Refusals {
 /// The metrics of runs that have these total `refusals`.
 fn metrics(seeds: u64, messages: f64, refusals: u64) -> Metrics {
     let intended = seeds * messages as u64;
-    let dispatched = intended.saturating_sub(refusals);
-    Metrics::of(&Totals { seeds, intended, dispatched, ..Totals::new("synthetic") })
+    let account = groundhog_sim::internal::metrics::Account::of_counts(
+        intended,
+        &[("refused", refusals)].into(),
+        |_| None,
+    );
+    Metrics::of(&Totals { seeds, intended, account, ..Totals::new("synthetic") })
 }
 
 /// A finished trial.
@@ -76,7 +80,8 @@ struct SyntheticOracle {
 
 impl SyntheticOracle {
     fn new(refusals: Refusals) -> Self {
-        let requirement = Requirement::parse(&format!("undelivered<={}", refusals.threshold())).unwrap();
+        let percent = 100.0 * refusals.threshold() / refusals.messages;
+        let requirement = Requirement::parse(&format!("undelivered<={percent}%")).unwrap();
         let check = requirement.resolve(&[&metrics(1, refusals.messages, 0)]).unwrap();
         Self { refusals, check, first_seed: 0, trials: BTreeMap::new(), samples: BTreeMap::new() }
     }

@@ -1,9 +1,10 @@
 //! Narrows or refuses a range before its search, if its plans show that the trials would not test the question.
 
 use super::simulation::{Simulation, Stop};
+use crate::input::invented_senders;
 use crate::sizing::experiment::{NarrowedRange, Values, furthest};
+use crate::sizing::objections;
 use crate::sizing::search::Phase;
-use crate::sizing::{invented_senders, objections};
 use groundhog_reports::internal::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 

@@ -20,6 +20,10 @@ impl Folder {
         std::fs::write(path, content).unwrap();
     }
 
+    pub fn path(&self) -> &std::path::Path {
+        self.0.path()
+    }
+
     pub fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.path().join(name)).unwrap()
     }

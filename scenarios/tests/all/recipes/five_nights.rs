@@ -69,3 +69,26 @@ fn an_edited_limit_fails_until_it_is_accepted_and_a_bug_fails_again() {
     let values = Vec::from_iter(trend.lines().skip(2).filter_map(|row| row.split(' ').next_back()));
     assert_eq!(values, ["0", "10", "10", "10", "10"], "{trend}");
 }
+
+#[test]
+fn an_accepted_edit_passes_later_nights_although_it_exceeds_a_baseline() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let night = |accept: &str, code: i32, expected: &str| {
+        let variables =
+            [("MOCK_SCENARIO", "shop.toml"), ("MOCK_KNOWN", "1"), ("BASELINES", "base"), ("ACCEPT", accept)];
+        assert_exit(&run_recipe(folder, &["cron.sh", "."], &variables), code, expected);
+    };
+    write_scenario(folder, 100);
+    groundhog_in(
+        folder,
+        &["baseline", "update", "--scenario", "shop.toml", "--baselines", "base", "--reason", "new"],
+    );
+    night("", exit::SUCCESS, "");
+    write_scenario(folder, 20);
+    night("", exit::METRIC_MISSED, "'undelivered==0;slowdown'");
+    night("undelivered==0;slowdown", exit::SUCCESS, "");
+    night("", exit::SUCCESS, "");
+    write_scenario(folder, 10);
+    night("", exit::METRIC_MISSED, "slowdown");
+}

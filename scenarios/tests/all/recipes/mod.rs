@@ -91,7 +91,8 @@ fn each_script_compares_failures_with_the_executable_of_the_last_run_that_passed
                 [IMAGE, workload, option, ("COMMIT", commit), ("MOCK_KNOWN", "1"), ("SHARDS", "1")];
             run_recipe(folder.path(), script_and_arguments, &variables);
         }
-        assert_eq!(history_verdicts(folder.path()), ["FAILED", "PASSED", "PASSED", "PASSED"]);
+        // The accepted bug is in every seed, so that night tests too little to become the last good one.
+        assert_eq!(history_verdicts(folder.path()), ["FAILED", "PASSED", "INCOMPLETE", "FAILED"]);
     }
 }
 

@@ -215,7 +215,7 @@ fn entries_that_did_not_happen_as_written_are_reported() {
         ("do = 'lost-mail', node = 0", "lost-mail never struck"),
     ];
     let scenario = Scripted::new("", &entries.map(|(entry, _)| entry));
-    let text = scenario.assert("run test.toml --seeds 2", exit::SUCCESS, "(in 2 runs)");
+    let text = scenario.assert("run test.toml --seeds 2", exit::INCOMPLETE, "(in 2 runs)");
     for (index, (_, miss)) in entries.iter().enumerate() {
         assert_eq!(text.contains(&format!("script.{index}: {miss}")), !miss.is_empty(), "{index}: {text}");
     }

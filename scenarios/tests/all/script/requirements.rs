@@ -142,11 +142,9 @@ fn run_says_which_requirements_it_did_not_check() {
     let scenario = with_random_partition(
         "require = 'offered==0'\nquestion.require = 'delivered==0'\ncrashes.at_time = 1",
     );
+    scenario.assert("run test.toml --swarm", exit::INCOMPLETE, "random settings changed every seed");
     let notes = crate::common::stderr(&scenario.command("run test.toml --swarm"));
-    assert!(
-        notes.contains("delivered==0 in [question]") && notes.contains("offered==0 of test was not checked"),
-        "{notes}"
-    );
+    assert!(notes.contains("delivered==0 in [question]"), "{notes}");
 }
 
 #[test]

@@ -134,7 +134,7 @@ fn a_scope_is_judged_over_all_seeds_and_must_hold_a_message() {
         ("undelivered{from=1}==0", exit::METRIC_MISSED, "mean 5"),
         ("losses.partition{from=1,at=130ms..}<50%", exit::METRIC_MISSED, "mean 71.4%"),
         ("delivered{at=..0.15s}>=60/s", exit::SUCCESS, "mean 66.7/s"),
-        ("undelivered{from=3}==0", exit::METRIC_MISSED, "the scope holds no message"),
+        ("undelivered{from=3}==0", exit::INCOMPLETE, "the scope holds no message"),
         ("p99{who=1}<1s", exit::ERROR, "unknown key `who`"),
         ("p99{to=1,to=2}<1s", exit::ERROR, "`to` twice"),
         ("p99{to=all}<1s", exit::ERROR, "the number of one node"),

@@ -8,7 +8,7 @@ use super::recoveries::LOCKOUT;
 use super::summary::FaultEffect;
 use super::without::plan_without;
 use crate::metrics::stored::{REMOVAL_PREFIX, metric_id};
-use crate::metrics::{CUSTODY_STALL, Estimate, Measurements, MessageLog, TimeRange};
+use crate::metrics::{CUSTODY_STALL, Estimate, MessageLog, TimeRange};
 use crate::outcome::Outcome;
 use crate::plan::{Dice, Plan};
 
@@ -96,7 +96,7 @@ pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds,
     let is_large = plan.protection.is_external()
         || outcome.events.saturating_mul(effects.len() as u64) > MAX_OPTIONAL_EVENTS;
     let mut laboratory =
-        Laboratory { plan, results: Results::of(&measured), run, latencies: None, other_orders: Vec::new() };
+        Laboratory { plan, results: Results::of(outcome), run, latencies: None, other_orders: Vec::new() };
     for (kind, effect) in effects {
         let faster = Delays { messages: effect.delayed, longest_ns: 0 };
         let as_traced = Removal { fewer: Removal::traced(&effect), faster, ..Removal::default() };
@@ -116,8 +116,14 @@ struct Results {
 }
 
 impl Results {
-    fn of(measured: &Measurements<'_>) -> Self {
-        Self { counts: measured.outcomes.map(u64::cast_signed), recoveries: measured.recoveries().collect() }
+    fn of(outcome: &Outcome) -> Self {
+        let account = &outcome.account;
+        let count = |name| match name {
+            "duplicated" => account.duplicates,
+            _ => account.undelivered(|loss| loss.outcome.id() == name),
+        };
+        let recoveries = outcome.measurements().recoveries().collect();
+        Self { counts: Removal::COUNTS.map(count).map(u64::cast_signed), recoveries }
     }
 
     fn recovery(&self, kind: Option<&str>) -> Option<Estimate> {
@@ -143,7 +149,7 @@ struct Laboratory<'a> {
 impl Laboratory<'_> {
     fn run_to_end(&self, plan: &Plan) -> Option<(Results, Latencies)> {
         let (outcome, log) = (self.run)(plan).filter(|(outcome, _)| outcome.cut.is_none())?;
-        Some((Results::of(&outcome.measurements()), Latencies::of(&log)))
+        Some((Results::of(&outcome), Latencies::of(&log)))
     }
 
     /// Corrects the traced `removal`. If it shortens another recovery, `outcome` gets the details.

@@ -23,15 +23,15 @@ pub use unmet_entries::unmet_entries;
 pub(crate) use without::plan_without;
 
 use super::EVICTED_BY_OTHER_SENDER;
-use super::journey::{Failure, FailureKind, Journey, Setback};
+use super::journey::{Failure, Journey, Setback};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Periods};
+use crate::outcome::account::FailureKind;
 use crate::sorted::SortedMap;
 use crate::units::{MessageId, NodeId, SimTime};
 use outages::Outages;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
 use unmet_entries::StalledLinks;
 
 pub(super) struct FaultEffects {
@@ -42,8 +42,6 @@ pub(super) struct FaultEffects {
     costs: SortedMap<&'static str, FaultEffect>,
     /// The faults that a message has met, each with the time of its last cost, if it had one.
     last_cost_at: FxHashMap<PeriodId, SimTime>,
-    /// The undelivered messages that are traced to no fault, by reason.
-    other_causes: BTreeMap<&'static str, u64>,
     /// The fault that has last dropped the answer to a message, such as its receipt.
     pub lost_answers: FxHashMap<MessageId, PeriodId>,
     /// Only a plan with a script needs them.
@@ -60,7 +58,6 @@ impl FaultEffects {
             newest_delivered: FxHashMap::default(),
             costs: SortedMap::new(),
             last_cost_at: FxHashMap::default(),
-            other_causes: BTreeMap::new(),
         }
     }
 
@@ -180,7 +177,6 @@ impl FaultEffects {
     pub fn never_delivered(&mut self, message: MessageId, trail: &Trail, setback: &Setback) {
         self.count_by_kind(&setback.met, |effect| &mut effect.met);
         let Some(fault) = setback.fault else {
-            *self.other_causes.entry(setback.failure.reason).or_default() += 1;
             // That cause is known, although it is no fault.
             if setback.failure.reason != EVICTED_BY_OTHER_SENDER {
                 self.count_by_kind(&setback.met, |effect| &mut effect.untraced);

@@ -100,10 +100,15 @@ impl FaultEffect {
 impl FaultEffects {
     /// Adds the metrics to the outcome of a run. `idle_faults` began but had no effect.
     pub fn finish(self, idle_faults: &SortedSet<FaultId>, outcome: &mut Outcome) -> Vec<UnseenRecovery> {
-        let Self { causes, mut costs, last_cost_at, other_causes, outages, stalled_links, .. } = self;
+        let Self { causes, mut costs, last_cost_at, outages, stalled_links, .. } = self;
         // A kind that never struck is reported too.
         for fault in causes.plan.faults.iter().filter(|fault| causes.spans.of_fault(fault.id).is_none()) {
             costs.entry(counted_kind(&causes.plan, fault)).or_default();
+        }
+        let attacks =
+            causes.plan.actions.iter().filter_map(|action| causes.plan.protection.fault_kind_of(&action.act));
+        for kind in attacks {
+            costs.entry(kind).or_default();
         }
         let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
         let mut recovery_spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
@@ -122,8 +127,8 @@ impl FaultEffects {
             }
             spans.entry(period.kind).or_default().push(period.span(causes.now));
         }
-        let other_causes =
-            Figure::new("Not delivered, and traced to no fault", "messages", Shape::Counts(other_causes));
+        let other_causes = Shape::Counts(outcome.account.other_causes());
+        let other_causes = Figure::new("Not delivered, and traced to no fault", "messages", other_causes);
         let mut figures = vec![(OTHER_CAUSES, other_causes)];
         if let Some(stalled_links) = stalled_links {
             let met = last_cost_at.keys().map(|id| causes.spans.get(*id).parent.unwrap_or(*id)).collect();

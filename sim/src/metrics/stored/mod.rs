@@ -3,6 +3,7 @@
 //! The ids and layouts are part of stored results, and never change. An id that begins with `groundhog-` holds what a
 //! documented figure has no room for.
 
+pub(crate) mod account;
 mod effects;
 
 pub(crate) use effects::{effect_name, lockout_figure, metric_id, recovery_name};
@@ -19,9 +20,6 @@ use std::sync::LazyLock;
 
 const INTERNAL_PREFIX: &str = "groundhog-";
 
-pub(crate) const OUTCOMES: &str = "groundhog-outcomes";
-pub(crate) const REASONS: &str = "groundhog-reasons";
-pub(crate) const UNDELIVERED_CLASSES: &str = "groundhog-undelivered-classes";
 pub(crate) const LATENCY_SAMPLES: &str = "groundhog-latency-samples";
 pub(crate) const LARGEST_FLOOD: &str = "groundhog-largest-flood";
 
@@ -35,8 +33,6 @@ pub(crate) const RISING_GAUGES: &str = "groundhog-rising-gauges";
 pub(crate) const FAULT_SIZES: &str = "groundhog-fault-sizes";
 pub(crate) const ENDED_EARLY: &str = "groundhog-ended-early";
 pub(crate) const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
-pub(crate) const WARMUP: &str = "groundhog-warm-up";
-pub(crate) const WARMUP_REFUSALS: &str = "groundhog-warm-up-refusals";
 const BOTTLENECK: &str = "groundhog-bottleneck";
 
 /// A class follows this. Its table has a row for each group of [`TimeSpent`], with the sums of its stages in
@@ -64,9 +60,6 @@ pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 /// The names of the counts of [`THROUGHPUT`], in the order of the fields of [`Throughput`].
 const THROUGHPUT_COUNTS: [&str; 5] = ["offered", "delivered", "refused", "completed", "window-us"];
 
-/// The count of [`OUTCOMES`] that is not among [`Removal::COUNTS`].
-pub(crate) const ADMITTED_MAIL: &str = "admitted-mail";
-
 /// Whether a figure only carries a part of the [`Measurements`], and is no metric of its own.
 pub fn is_internal(id: &str) -> bool {
     id.starts_with(INTERNAL_PREFIX)
@@ -74,7 +67,7 @@ pub fn is_internal(id: &str) -> bool {
 
 /// Whether a figure is about costs or classes that each seed may or may not have.
 pub fn is_cost(id: &str) -> bool {
-    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, REASONS, UNDELIVERED_CLASSES, STAGES_PREFIX];
+    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, STAGES_PREFIX];
     prefixes.iter().any(|prefix| id.starts_with(prefix))
 }
 
@@ -217,20 +210,7 @@ impl<'a> Measurements<'a> {
 
     fn read_counts(&mut self, id: &str, counts: Counts<'a>) {
         match id {
-            REFUSED_MESSAGES => self.refused = counts,
-            WARMUP => {
-                self.warmup.offered = counts.of("offered");
-                self.warmup.undelivered = counts.of("undelivered");
-            }
-            WARMUP_REFUSALS => self.warmup.refused = counts,
             ENDED_EARLY => self.ended_early_after_us = Some(counts.of("traffic-us")),
-            REASONS => self.undelivered_by_reason = counts,
-            UNDELIVERED_CLASSES => self.undelivered_by_class = counts,
-            OTHER_CAUSES => self.other_causes = counts,
-            OUTCOMES => {
-                self.outcomes = Removal::COUNTS.map(|outcome| counts.of(outcome));
-                self.admitted_mail = counts.of(ADMITTED_MAIL);
-            }
             BACKLOG_TROUGHS => self.backlog_troughs = QUARTERS.map(|quarter| counts.of(quarter)),
             MET_TRAFFIC => self.met_traffic = counts,
             RISING_GAUGES => self.rising_gauges = counts,

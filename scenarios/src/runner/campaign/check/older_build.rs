@@ -4,6 +4,7 @@
 //! may hang, crash or print anything.
 
 use super::child::{ChildOutput, ChildResult, child_command, plan_line, read_records};
+use crate::input::targets::Target;
 use crate::process::clock::Instant;
 use crate::process::external;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
@@ -12,7 +13,8 @@ use crate::runner::last_good_night::LastGoodNight;
 use crate::runner::older_build::plan_for_version;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::RunSettings;
-use groundhog_reports::Exit;
+use groundhog_reports::internal::file_stem;
+use groundhog_reports::{Exit, Measured, measured};
 use groundhog_sim::internal::external::spawn_in_own_group;
 use groundhog_sim::plan::Plan;
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -125,17 +127,27 @@ impl OlderBuild {
             std::fs::write(&file, plan_line(self.adapted(plan).as_ref().unwrap_or(plan))?)?;
             let mut command = Command::new(&self.program);
             command.arg("run").arg(file).args(["--no-shrink", "--require", requirement]);
-            command.arg("--out").arg(folder.path().join("out")).args(external::arguments());
-            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-            let mut process = spawn_in_own_group(&mut command)?;
-            let deadline = Instant::now() + self.time_limit(events);
-            let may_wait = || Instant::now() < deadline && !run_settings.stop.load(Ordering::Relaxed);
-            while process.try_wait()?.is_none() && may_wait() {
-                std::thread::sleep(POLL_INTERVAL);
-            }
-            end_process(process)
+            command.arg("--out").arg(folder.path().join("out"));
+            run_quietly(command, self.time_limit(events), || run_settings.stop.load(Ordering::Relaxed))
         };
         run().is_ok_and(|status| status.code() == Some(Exit::Slow.code().into()))
+    }
+
+    /// Its own results for the seeds of `baseline`. `None` if it gives none, or the scenario has changed since it passed.
+    pub fn update_baseline(&self, target: &Target, baseline: &Measured) -> Option<Vec<Measured>> {
+        /// It repeats the seeds to measure their noise.
+        const MAX_RUNS: u64 = 9;
+        if self.last_good_night.as_ref().is_some_and(|night| !night.has_scenario(target.scenario_name())) {
+            return None;
+        }
+        let folder = tempfile::tempdir().ok()?;
+        let file = folder.path().join(format!("{}.json", file_stem(&baseline.scenario)));
+        std::fs::write(&file, baseline.baseline("earlier")).ok()?;
+        let mut command = Command::new(&self.program);
+        command.args(["baseline", "update", "--reason", "known", "--scenario", &target.argument]);
+        command.arg("--baselines").arg(folder.path());
+        let limit = self.time_limit(baseline.events()?.saturating_mul(MAX_RUNS));
+        run_quietly(command, limit, signals::is_interrupted).ok()?.success().then(|| measured(&file).ok())?
     }
 
     fn time_limit(&self, events: u64) -> Duration {
@@ -199,6 +211,21 @@ impl OlderBuild {
             }
         })
     }
+}
+
+/// Runs a command, with the external program if there is one, and discards its output.
+fn run_quietly(
+    mut command: Command,
+    limit: Duration,
+    is_stopped: impl Fn() -> bool,
+) -> io::Result<ExitStatus> {
+    command.args(external::arguments()).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut process = spawn_in_own_group(&mut command)?;
+    let deadline = Instant::now() + limit;
+    while process.try_wait()?.is_none() && Instant::now() < deadline && !is_stopped() {
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    end_process(process)
 }
 
 fn read_version(program: &Path) -> io::Result<String> {

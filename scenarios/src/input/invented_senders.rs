@@ -1,7 +1,6 @@
 //! A log that names no senders is shared among those of the scenario. A result that depends on them says nothing
 //! about the real load.
 
-use super::experiment::{max_value, scenario_of};
 use crate::input::scenario_file::Setting;
 use crate::input::targets::{self, Target};
 use crate::requirements::requirement::Requirement;
@@ -23,7 +22,9 @@ pub fn are_used(name: &str, scenario: &Scenario, is_set: impl Fn(&str) -> bool) 
     }
     // A log overwrites the key, so only the scenario without it shows whether the file sets it.
     let no_log = [Setting { key: TRAFFIC.log.path.to_owned(), value: String::new() }];
-    let sets_senders = |target: &Target| scenario_of(target).draws.contains_key(TRAFFIC.senders.path);
+    let sets_senders = |target: &Target| {
+        target.as_scenario().is_some_and(|scenario| scenario.draws.contains_key(TRAFFIC.senders.path))
+    };
     is_set(TRAFFIC.log.path)
         || !targets::find(name, &no_log).is_ok_and(|targets| targets.iter().all(sets_senders))
 }
@@ -35,7 +36,8 @@ pub fn affect(scenario: &Scenario, requirements: &[Requirement]) -> bool {
             limit.facts.content == Content::Senders || limit.facts.filler == Some(Filler::Senders);
         // A single sender is the worst case for a limit that applies to each.
         counts_senders
-            || (limit.facts.driver >= Driver::Senders && max_value(scenario, TRAFFIC.senders.path) > 1)
+            || (limit.facts.driver >= Driver::Senders
+                && scenario.distribution(&TRAFFIC.senders).bounds().1 > 1)
     };
     let has_affected_limit = scenario.protection.limits().iter().any(is_affected);
     requirements.iter().any(|requirement| has_affected_limit || requirement.metric.figure_id() == FOOTPRINT)
