@@ -70,12 +70,13 @@ fn describe_repeat(throughput: Throughput, completed: u64) -> Option<String> {
     })
 }
 
-/// The resource whose doubling helps most, if any does, and what it then delivers.
+/// The resource of which more helps most, if any does, and what that change delivers.
 pub(crate) fn best_relief(measured: &Measurements<'_>) -> Option<(Resource, String)> {
     let bottleneck = measured.bottleneck.as_ref()?;
     let (resource, completed) =
         bottleneck.completed.iter().find(|(other, _)| Some(*other) == bottleneck.resource)?;
-    Some((*resource, describe_repeat(measured.throughput?, *completed)?))
+    let delivered = describe_repeat(measured.throughput?, *completed)?;
+    Some((*resource, format!("{} delivers {delivered}", bottleneck.change(*resource))))
 }
 
 /// The result of the experiment, with that of every repeat.
@@ -86,16 +87,14 @@ pub(crate) fn bottleneck(measured: &Measurements<'_>) -> Option<String> {
         bottleneck.completed.iter().filter(|(other, _)| Some(*other) != bottleneck.resource)
     {
         others.push(format!(
-            "the {} {}",
-            resource.name(),
+            "{} {}",
+            bottleneck.change(*resource),
             describe_repeat(measured.throughput?, *completed)?
         ));
     }
     let answer = match best_relief(measured) {
-        Some((resource, delivered)) => {
-            format!("the {0}: twice the {0} delivers {delivered}", resource.name())
-        }
-        None => "none found: no single doubling helps".to_owned(),
+        Some((resource, relief)) => format!("the {}: {relief}", resource.name()),
+        None => "none found: no single change helps".to_owned(),
     };
-    Some(if others.is_empty() { answer } else { format!("{answer}. Twice {}", others.join(", ")) })
+    Some(if others.is_empty() { answer } else { format!("{answer}. Also tried: {}", others.join(", ")) })
 }

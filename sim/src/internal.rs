@@ -79,6 +79,7 @@ pub mod ledger {
 pub mod metrics {
     pub use crate::ledger::causes::FULL_DISK;
     pub use crate::ledger::totals::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
+    pub use crate::metrics::by_node::{ClassLoad, End, NodeLoads};
     pub use crate::metrics::capacity::fault_size::FaultSize;
     pub use crate::metrics::capacity::tolerance::Tolerance;
     pub use crate::metrics::capacity::{RECOVERY, UTILISATION};
@@ -88,6 +89,7 @@ pub mod metrics {
     pub use crate::metrics::effects::summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
     pub use crate::metrics::effects::unmet_entries::unmet_entries;
     pub use crate::metrics::estimate::{Estimate, TimeRange};
+    pub use crate::metrics::gauge::FULL_BY_DESIGN;
     pub use crate::metrics::journey::Failure;
     pub use crate::metrics::measurements::{
         Bottleneck, Counts, Floods, Footprint, KindEffect, Measurements, Throughput, TimeSeries,
@@ -116,7 +118,7 @@ pub mod plan {
     pub use crate::plan::fault::disk::{DiskFault, DiskOperation};
     pub use crate::plan::fault::link::LinkFault;
     pub use crate::plan::fault::{Death, Fault, FaultKind, Phase, Survivors, When};
-    pub use crate::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
+    pub use crate::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, NodeRole, Profile};
     pub use crate::plan::notation::Notation;
     pub use crate::plan::resource::Resource;
 
@@ -159,8 +161,8 @@ pub mod plan {
 
     pub mod traffic {
         pub use crate::plan::traffic::{
-            AMOUNT_KEYS, LOG_KEYS, MAX_MESSAGES, SECTION, conflict, has_traffic_section, is_used, receiver,
-            warmup,
+            AMOUNT_KEYS, FLOW_KEYS, Flow, FlowKeys, MAX_MESSAGES, SECTION, conflict, has_traffic_section,
+            is_used, receiver, warmup,
         };
 
         pub mod log {

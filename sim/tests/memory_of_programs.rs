@@ -54,6 +54,8 @@ fn memory_does_not_grow_with_the_number_of_runs() {
             draws: draws.map(|(key, value)| (key, Draw::Fixed(value))).into(),
             seeds_per_thousand: 1_000,
             script: Default::default(),
+            flows: Vec::new(),
+            records_roles: false,
             log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),

@@ -102,8 +102,8 @@ fn bottleneck(totals: &Totals) -> Option<Headline> {
     let measured = totals.measurements();
     measured.bottleneck.as_ref()?;
     let (name, remark) = match best_relief(&measured) {
-        Some((resource, delivered)) => (resource.name(), format!("twice as much delivers {delivered}")),
-        None => ("none found", "no single doubling helps".to_owned()),
+        Some((resource, relief)) => (resource.name(), relief),
+        None => ("none found", "no single change helps".to_owned()),
     };
     Some(Headline::new("Bottleneck", name.to_owned(), remark).stand_out_if(true))
 }

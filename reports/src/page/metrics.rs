@@ -6,6 +6,7 @@ use crate::effects::effects;
 use crate::format::duration;
 use crate::plot::{self, Charts, LatencySeries, MAX_SERIES, TimeCharts};
 use crate::report::Run;
+use crate::sections::hubs::HUBS;
 use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
 use groundhog_sim::figures::{ByName, Shape};
@@ -43,6 +44,9 @@ pub(super) fn metric_chapters(
                 chapters.push((table.title, latency_chapter(table, latencies, is_repeated, charts)))
             }
             _ if table.id == "limits" => {
+                chapters.insert(0, (table.title, html! { div.bars { (section(table)) } }))
+            }
+            _ if table.id == HUBS => {
                 chapters.insert(0, (table.title, html! { div.bars { (section(table)) } }))
             }
             _ => other_tables.push(table),

@@ -2,6 +2,7 @@
 //!
 //! [`sections`] builds a [`Section`] for each metric, according to the [`Shape`] of its data.
 
+use super::hubs::hub_table;
 use super::style::StyledCell;
 use super::{Section, cases, span_table};
 use crate::format::{count, duration};
@@ -36,6 +37,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
             section.is_shown_by_default = false;
         }
     }
+    sections.extend(hub_table(measured, usize::MAX));
     sections.push(limits_table(totals));
     sections.extend(cases::section(totals));
     sections.push(deviations_table(totals));

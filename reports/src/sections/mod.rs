@@ -6,6 +6,7 @@
 pub(crate) mod adjusted;
 pub(crate) mod cases;
 mod coverage;
+pub(crate) mod hubs;
 mod metrics;
 pub(crate) mod style;
 

@@ -105,7 +105,7 @@ impl Lengths {
 
 /// The cycles that can refuse messages, and that one play of a log is too short for.
 fn cycles_beyond_play(scenario: &Scenario, play_ms: u64) -> Vec<Cycle> {
-    let mut cycles = scenario.protection.cycles(&Load::of(scenario));
+    let mut cycles = Load::of(scenario).cycles();
     cycles.retain(|cycle| cycle.reach == Reach::Everything && whole_ms(cycle.fill_s) > play_ms);
     cycles
 }
@@ -167,7 +167,7 @@ pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'st
     let start_us = |entry: &ScriptEntry| entry.values.get("at_us").map_or(0, |draws| draws[0].bounds().1);
     let last_start_ms = entries.iter().map(start_us).max()?.unsigned_abs() / 1_000;
     let load = Load::of(scenario);
-    let mut cycles = scenario.protection.cycles(&load);
+    let mut cycles = load.cycles();
     cycles.retain(|cycle| checks.iter().any(|check| is_at_risk(check, cycle)));
     let slowest = cycles.iter().map(|cycle| (cycle.name, whole_ms(cycle.fill_s))).max_by_key(|(_, ms)| *ms);
     slowest.filter(|(_, fill_ms)| *fill_ms > last_start_ms.max(Lengths::of(&load).warmup_ms))
@@ -236,7 +236,7 @@ pub fn lengthen(
         }
     }
     let mut settings = Vec::new();
-    for cycle in scenario.protection.cycles(&load) {
+    for cycle in load.cycles() {
         if let Some(setting) = missing_own_length(&cycle, &load).filter(|setting| !is_fixed(&setting.key)) {
             settings.push(setting);
             cycles.push(cycle.name);
@@ -276,7 +276,7 @@ fn mail_drain_ms(load: &Load<'_>) -> f64 {
 pub fn log_warmup_for_gauges(scenario: &Scenario, checks: &[Check]) -> Option<Setting> {
     let play_ms = scenario.log.as_ref()?.length_us / 1_000;
     let load = Load::of(scenario);
-    let mut cycles = scenario.protection.cycles(&load);
+    let mut cycles = load.cycles();
     cycles.retain(|cycle| checks.iter().any(|check| follows(&check.column.name, cycle)));
     let needed_ms = cycles.iter().map(|cycle| whole_ms(cycle.fill_s.max(cycle.period_s))).max()?;
     let warmup_ms = needed_ms.saturating_sub(play_ms).min(TRAFFIC.warmup_ms.range.end().unsigned_abs());
@@ -301,7 +301,7 @@ fn cover_cycles(
 ) -> (Lengths, Vec<&'static str>) {
     let mut lengths = Lengths::of(load);
     let mut names = Vec::new();
-    for cycle in load.scenario().protection.cycles(load) {
+    for cycle in load.cycles() {
         for check in checks.iter().filter(|check| depends_on(check, &cycle)) {
             let mut needed = lengths.covering(&cycle, check, load.scenario());
             let is_at_risk = is_at_risk(check, &cycle);
@@ -340,7 +340,7 @@ pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option
             return None;
         }
         // If a stated cycle explains the rise, covering that cycle is enough.
-        let cycles = scenario.protection.cycles(&measured_load(scenario, metrics));
+        let cycles = measured_load(scenario, metrics).cycles();
         let is_unexplained = |gauge: &&str| !cycles.iter().any(|cycle| follows(gauge, cycle));
         let gauge = filling_gauges(checks, metrics).find(is_unexplained)?;
         Some(format!("{gauge} is still rising at the end; raise {}", TRAFFIC.warmup_ms.path))
@@ -363,7 +363,7 @@ pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics
     let mut needed = given;
     let mut settings = Vec::new();
     let mut descriptions = Vec::new();
-    for cycle in load.scenario().protection.cycles(load) {
+    for cycle in load.cycles() {
         for check in checks.iter().filter(|check| is_at_risk(check, &cycle)) {
             let covering = given.covering(&cycle, check, load.scenario());
             if covering != given {

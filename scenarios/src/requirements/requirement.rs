@@ -6,6 +6,7 @@
 use super::column::{Aggregate, Column, NS_PER_MS, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
 use super::scope::ScopedMetric;
+use groundhog_sim::internal::metrics::FULL_BY_DESIGN;
 use groundhog_sim::internal::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
 use groundhog_sim::internal::program::RequiredMemory;
 use groundhog_sim::internal::quantity::{self, Number, QuantityError};
@@ -67,9 +68,6 @@ fn parse_threshold(metric: &str, operator: &str, written: &str) -> Result<(f64, 
     let has_unit = number > 0.0 || unit != Unit::Number;
     Ok((threshold, has_unit.then_some(unit)))
 }
-
-/// Gauges that fill up in healthy runs and refuse nothing when they do.
-const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 
 /// Whether a gauge is a table or quota whose exhaustion can explain a failure. One that is full by design can
 /// do so only if a requirement names it.

@@ -5,8 +5,10 @@
 use super::metrics::is_named;
 use groundhog_sim::internal::latency::{LADDER, Latency};
 use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord};
+use groundhog_sim::internal::plan::script::NodeName;
 use groundhog_sim::internal::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::metrics::REFUSED_MESSAGES;
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
 
@@ -16,8 +18,8 @@ const MAX_EXACT_LATENCIES: usize = 1_000_000;
 /// The conditions that a message must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    from: Option<NodeId>,
-    to: Option<NodeId>,
+    from: Option<NodeName>,
+    to: Option<NodeName>,
     /// In lower case.
     pub class: Option<String>,
     /// The period of the offer. It includes its start, but not its end.
@@ -84,13 +86,21 @@ impl Scope {
         Some(self.end?.0 - self.start.0)
     }
 
+    /// Whether a run needs to know its hubs and spokes.
+    pub fn names_role(&self) -> bool {
+        self.from.into_iter().chain(self.to).any(NodeName::is_role)
+    }
+
     /// Whether a message meets the conditions other than the period.
-    fn selects(&self, record: &MessageRecord) -> bool {
+    fn selects(&self, record: &MessageRecord, plan: &Plan) -> bool {
+        let is_named_node = |name: Option<NodeName>, node: NodeId| {
+            name.is_none_or(|name| name.includes(node, plan.nodes[node.index()].role))
+        };
         // Held mail is in two classes: `mail`, and the one in which it was sent.
         let is_in_class =
             |class: &String| is_named(record.class, class) || is_named(record.offered_class, class);
-        self.from.is_none_or(|from| from == record.from)
-            && self.to.is_none_or(|to| to == record.to)
+        is_named_node(self.from, record.from)
+            && is_named_node(self.to, record.to)
             && self.class.as_ref().is_none_or(is_in_class)
     }
 
@@ -107,10 +117,10 @@ pub fn reject_three_dots(range: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads `7`, or `n7` as reports print it.
-fn parse_node(key: &str, value: &str) -> Result<NodeId, String> {
-    let number = value.strip_prefix('n').unwrap_or(value).parse();
-    number.map(NodeId).map_err(|_| format!("`{key}={value}`: expected the number of one node"))
+/// Also reads `n7`, as reports print it.
+fn parse_node(key: &str, value: &str) -> Result<NodeName, String> {
+    let name = NodeName::parse_fixed(value.strip_prefix('n').unwrap_or(value));
+    name.ok_or_else(|| format!("`{key}={value}`: expected {}", NodeName::FIXED_SYNTAX))
 }
 
 /// What is measured of the messages in a scope.
@@ -211,7 +221,7 @@ impl ScopedMetric {
     }
 
     /// Measures one run, which lasted until `run_end`.
-    pub fn measure(&self, log: &MessageLog, run_end: SimTime) -> ScopedTotal {
+    pub fn measure(&self, plan: &Plan, log: &MessageLog, run_end: SimTime) -> ScopedTotal {
         let Scope { start, end, .. } = self.scope;
         let mut total = ScopedTotal {
             metric: self.clone(),
@@ -224,7 +234,7 @@ impl ScopedMetric {
             completed: 0,
             fastest_ns: u64::MAX,
         };
-        for record in log.records().filter(|record| self.scope.selects(record)) {
+        for record in log.records().filter(|record| self.scope.selects(record, plan)) {
             let latency_ns = record.ended_at.0 - record.offered_at.0;
             if record.failure.is_none() {
                 total.completed += u64::from(self.scope.contains(record.ended_at));

@@ -58,7 +58,8 @@ fn compare_scopes(plan: &Plan) -> (Vec<String>, usize) {
             .map(|(name, count)| (name, "", Some(count as f64))),
     );
 
-    let scoped = expected.iter().map(|(name, ..)| everything(name).unwrap().measure(&log, outcome.covered));
+    let scoped =
+        expected.iter().map(|(name, ..)| everything(name).unwrap().measure(&plan, &log, outcome.covered));
     let scoped = Metrics::with_scoped(&totals, &Vec::from_iter(scoped));
     let mut differences = Vec::new();
     for (name, unit, expected) in &expected {

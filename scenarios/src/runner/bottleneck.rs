@@ -1,4 +1,4 @@
-//! Finds what limits a run, by repeating it with twice as much of each resource in turn.
+//! Finds what limits a run, by repeating it with more of each resource in turn.
 //!
 //! Utilisation cannot decide this. Under group commit, a disk that is always busy can still take larger batches.
 
@@ -56,11 +56,13 @@ pub fn find(
 ) -> Option<Bottleneck> {
     let variants = candidates.iter().filter_map(|resource| Some((*resource, plan.with_twice(*resource)?)));
     let (resources, plans): (Vec<Resource>, Vec<Plan>) = variants.unzip();
+    let lane_window = plan.with_twice(Resource::LaneWindow).and_then(|plan| plan.lane_window());
     let repeat = |(resource, metrics)| Repeat { resource, gain: gain(original, &metrics, checks), metrics };
     let repeats = Vec::from_iter(resources.into_iter().zip(measure(plans)?).map(repeat));
     let completed = |metrics: &Metrics| (goodput(metrics) * metrics.measured_s).round() as u64;
     Some(Bottleneck {
         resource: most_helpful(original, &repeats),
+        lane_window,
         completed: repeats.iter().map(|repeat| (repeat.resource, completed(&repeat.metrics))).collect(),
     })
 }
@@ -102,7 +104,8 @@ fn most_helpful(original: &Metrics, repeats: &[Repeat]) -> Option<Resource> {
         let median_ns = repeat.metrics.latency_of_delivered(50).filter(|_| ends_overload(repeat));
         let merit = median_ns.map_or(repeat.gain, |ns| 1.0 / ns as f64);
         let lead = if repeat.resource == Resource::LaneWindow { CLEAR_GAIN } else { 1.0 };
-        (ends_overload(repeat), merit / lead)
+        // Shorter links lower every latency, but are the hardest to get. So they come last.
+        (ends_overload(repeat), repeat.resource != Resource::Latency, merit / lead)
     };
     let helpful = repeats.iter().filter(|repeat| repeat.gain >= MIN_GAIN || ends_overload(repeat));
     let best = helpful

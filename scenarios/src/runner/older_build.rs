@@ -75,7 +75,12 @@ impl Times {
 pub fn plan_for_version(plan: &Plan, version: &str) -> Option<Plan> {
     const LAST_WITHOUT_CREATION_MARKER: u64 = 13;
     let patch: u64 = version.split_whitespace().find_map(|word| word.strip_prefix("0.1."))?.parse().ok()?;
-    if patch <= LAST_WITHOUT_CREATION_MARKER { plan.without_creation_marker() } else { None }
+    if patch > LAST_WITHOUT_CREATION_MARKER {
+        return None;
+    }
+    let mut adapted = plan.without_creation_marker().unwrap_or_else(|| plan.clone());
+    adapted.nodes.iter_mut().for_each(|node| node.role = None);
+    (adapted != *plan).then_some(adapted)
 }
 
 #[cfg(all(test, feature = "builtin"))]

@@ -6,6 +6,7 @@ use crate::input::steady_state::has_script;
 use crate::requirements::metrics::Metrics;
 use groundhog_sim::internal::external::has_retrying_senders;
 use groundhog_sim::internal::metrics::FaultSize;
+use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
 use groundhog_sim::internal::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_sim::internal::plan::series::Series;
@@ -74,7 +75,10 @@ pub fn describe(scenario: &Scenario, metrics: &Metrics) -> Option<String> {
     if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
         sentences.push(STALL_TIMING.to_owned());
     }
-    if has_flat_traffic(scenario) && max_value(scenario, TRAFFIC.in_flight.path) == 0 {
+    if has_flat_traffic(scenario)
+        && scenario.flows.is_empty()
+        && max_value(scenario, TRAFFIC.in_flight.path) == 0
+    {
         sentences.push(FLAT_RATE.to_owned());
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))
@@ -178,17 +182,17 @@ fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {
 }
 
 fn describe_arrivals(scenario: &Scenario) -> &'static str {
+    let flows = Load::of(scenario).by_flow();
     if max_value(scenario, TRAFFIC.in_flight.path) > 0 {
         // The key fixes the number of messages in progress, instead of their rate.
         "A closed loop, whose senders slow down with the receiver."
-    } else if max_value(scenario, TRAFFIC.arrivals.path) > 0 {
-        // The key holds the index of its keyword: 0 for `constant`, and 1 for `poisson`.
+    } else if flows.iter().all(Load::is_poisson) {
         if has_bursts(scenario) {
             "Only the steady traffic is a Poisson process."
         } else {
             "Poisson arrivals."
         }
-    } else if max_value(scenario, TRAFFIC.jitter_us.path) > 0 {
+    } else if flows.iter().all(|flow| flow.value(&TRAFFIC.jitter_us) > 0.0) {
         "Evenly spaced messages with jitter."
     } else {
         "Evenly spaced messages from perfectly staggered senders, which is the best case; for independent senders, set \

@@ -31,7 +31,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Full: {}.", full.join(", "));
     } else if let Some(limit) = limit {
         text += &format!(" Reached: {}.", limit.names());
-    } else if trial.bottleneck != Some(Resource::LaneWindow) && refusal.is_none() {
+    } else if !trial.is_bound_by_lanes() && refusal.is_none() {
         text += " No table or quota is exhausted.";
     }
     if let Some(reason) = refusal {
@@ -82,7 +82,7 @@ pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Opt
 }
 
 /// Whether a trial misses a requirement because messages did not arrive.
-fn fails_by_losses(trial: &Trial, checks: &[Check]) -> bool {
+pub fn fails_by_losses(trial: &Trial, checks: &[Check]) -> bool {
     checks.iter().filter(|check| !check.holds(&trial.metrics)).any(|check| {
         let is_infinitely_late = check.column.value(&trial.metrics).is_some_and(f64::is_infinite);
         is_infinitely_late || check.limits_losses()
@@ -124,12 +124,12 @@ pub fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> 
 
 /// Names the bottleneck, or else the busy resources.
 fn describe_resources(trial: &Trial) -> Option<String> {
-    match trial.bottleneck {
-        Some(Resource::LaneWindow) => Some(format!(
-            " Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and a larger window helps."
+    match trial.best_change() {
+        Some((Resource::LaneWindow, change)) => Some(format!(
+            " Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and {change} helps most."
         )),
-        Some(resource) => {
-            Some(format!(" Bottleneck: the {}. Doubling its speed helps most.", resource.name()))
+        Some((resource, change)) => {
+            Some(format!(" Bottleneck: the {}, so {change} helps most.", resource.name()))
         }
         None => {
             let describe =

@@ -74,7 +74,11 @@ impl<'a> Results<'a> {
             let keys: Vec<&str> = self.keys().collect();
             return format!("Measurements of {} by {}.", self.experiment.name, keys.join(" and "));
         }
-        let sentences: Vec<&str> = self.searches.iter().map(|(_, answer)| answer.sentence.as_str()).collect();
+        let mut sentences = Vec::new();
+        for (_, answer) in &self.searches {
+            sentences.push(answer.sentence.as_str());
+            sentences.extend(answer.saturation.as_deref());
+        }
         sentences.join(" ")
     }
 
@@ -201,7 +205,11 @@ impl Presentation for Results<'_> {
             out += &self.trials_table(search);
             out.push('\n');
         }
-        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", current_command_line())
+        out += &format!("{:LABEL_WIDTH$}{}\n", "  repeat", current_command_line());
+        for saturation in self.searches.iter().filter_map(|(_, answer)| answer.saturation.as_ref()) {
+            out += &format!("\n{}\n", text::wrapped(saturation, text::width(), 0));
+        }
+        out
     }
 
     /// The trials in the order in which they ran, with unrounded values. A long run is not a row, but a column

@@ -8,7 +8,7 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::runner::bottleneck::{self, LANE_WINDOW};
 use crate::sizing::search::{Boundary, Finding};
-use groundhog_sim::internal::metrics::UTILISATION;
+use groundhog_sim::internal::metrics::{Bottleneck, UTILISATION};
 use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::plan::Plan;
 
@@ -52,7 +52,7 @@ pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measur
         let Ok(harder) = experiment.target(&settings) else { continue };
         let bottleneck = most_helpful(runner, experiment, checks, failing, &harder);
         for trial in search.trials.iter_mut().filter(|trial| trial.value == bad) {
-            trial.bottleneck = bottleneck;
+            trial.bottleneck.clone_from(&bottleneck);
         }
     }
 }
@@ -63,14 +63,14 @@ fn most_helpful(
     checks: &[Check],
     failing: &Trial,
     harder: &Target,
-) -> Option<Resource> {
+) -> Option<Bottleneck> {
     let mut candidates = Vec::from_iter(busy_resources(failing).into_iter().map(|(resource, _)| resource));
     let is_late = checks.iter().any(|check| !check.holds(&failing.metrics) && !check.limits_losses());
     let is_lane_full = key_of(&failing.scenario, LANE_WINDOW).is_some_and(|key| {
         failing.metrics.peak_backlog > max_value(&failing.scenario, key.path).unsigned_abs()
     });
     if is_late && is_lane_full {
-        candidates.push(Resource::LaneWindow);
+        candidates.extend([Resource::LaneWindow, Resource::Latency]);
     }
     if candidates.is_empty() && !failing.metrics.is_overloaded {
         return None;
@@ -84,7 +84,7 @@ fn most_helpful(
     let original = measure(vec![plan.clone()])?.remove(0);
     // Without overload, even an idle resource adds to the latency, but is no bottleneck.
     let candidates = if original.is_overloaded { &Resource::ALL[..] } else { &candidates };
-    bottleneck::find(&plan, &original, checks, candidates, measure)?.resource
+    bottleneck::find(&plan, &original, checks, candidates, measure)
 }
 
 fn harder_value(varied: VariedKey, Boundary { good, bad }: Boundary) -> i64 {

@@ -26,7 +26,7 @@ pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
     let new_senders = sender_lifetime_s.and_then(|lifetime_s| new_senders(log, lifetime_s));
     // Until the first sender is forgotten, the tables hold every sender so far.
     let filling = new_senders.filter(|rise| rise.from_s < rise.until_s);
-    let cycles = scenario.protection.cycles(&Load::of(scenario));
+    let cycles = Load::of(scenario).cycles();
     let rise_of = |limit: &SizedLimit| {
         let gauge = limit.gauge().filter(|_| limit.missing_key.is_none())?;
         if limit.path == SLOTS {

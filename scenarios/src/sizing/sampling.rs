@@ -5,6 +5,7 @@ use crate::sizing::search::Phase;
 use crate::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
 };
+use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::{NETWORK, TRAFFIC};
 use groundhog_sim::internal::plan::script::Role;
 use groundhog_sim::internal::plan::series::Series;
@@ -46,11 +47,11 @@ impl Randomness {
         };
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
-        let random_timing_keys = [TRAFFIC.arrivals.path, TRAFFIC.jitter_us.path];
+        let is_random = |flow: &Load<'_>| flow.is_poisson() || flow.value(&TRAFFIC.jitter_us) > 0.0;
         let resolution = scenario.log.as_ref().map(|log| log.resolution);
         let has_random_arrivals = match resolution {
             Some(resolution) => resolution == Resolution::Counts,
-            None => random_timing_keys.iter().any(|key| max_value(scenario, key) > 0),
+            None => Load::of(scenario).by_flow().iter().any(is_random),
         };
         let has_random_timing = has_random_arrivals || max_value(scenario, NETWORK.losses.path) > 0;
         let skews_random_clocks =

@@ -22,6 +22,7 @@ mod failure_output;
 mod fault_costs;
 mod fault_keys;
 mod fault_pairs;
+mod flows;
 mod full_disk;
 mod glossary;
 mod golden;

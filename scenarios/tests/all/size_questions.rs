@@ -14,9 +14,15 @@ const ID_HELD_S: f64 = 1_801.0;
 /// The streams that all connection slots share, beyond the floor that each is guaranteed.
 const POOL_STREAMS: f64 = 3_328.0;
 
-/// The searches of `size LINE`, without their long runs.
+/// The searches of `size LINE` with even arrivals, for which the formulas are exact.
 #[track_caller]
 fn run_size(line: &str) -> Vec<Value> {
+    run_as_shipped(&format!("{line} --set traffic.arrivals=constant"))
+}
+
+/// The searches of `size LINE`, without their long runs.
+#[track_caller]
+fn run_as_shipped(line: &str) -> Vec<Value> {
     let output = groundhog(&Vec::from_iter(
         ["size", "--json", "--long-run=0"].into_iter().chain(line.split_whitespace()),
     ));
@@ -51,6 +57,14 @@ fn a_registry_needs_its_rate_times_the_lifetime_plus_a_second() {
     let slow =
         &run_size("registry-entries --set traffic.rate_per_s=1 --vary registry.max_entries=1000..4000")[0];
     assert_eq!(slow["last_good"], 1_801);
+}
+
+#[test]
+fn by_default_a_registry_is_sized_for_independent_senders() {
+    // Even arrivals need exactly 3 * (3 + 1) ids, with which independent senders lose over a tenth.
+    let load = "--set traffic.rate_per_s=3 --set registry.valid_for_s=3 --vary registry.max_entries=5..100";
+    assert_eq!(last_good(&run_size(&format!("registry-entries {load}"))[0]), 12.0);
+    assert!(last_good(&run_as_shipped(&format!("registry-entries {load}"))[0]) > 20.0);
 }
 
 #[test]
@@ -99,7 +113,7 @@ fn receipt_waits_follow_erlang_b() {
         let load = 256.0 * rate / SATURATION_PER_S;
         (1..=256).fold(1.0, |blocked, waits| load * blocked / (f64::from(waits) + load * blocked))
     };
-    let search = &run_size("receipts-rate --vary traffic.rate_per_s=70,100,150 --seeds 1")[0];
+    let search = &run_as_shipped("receipts-rate --vary traffic.rate_per_s=70,100,150 --seeds 1")[0];
     assert_eq!(search["last_good"], 70);
     assert_within(15.0, trial_metrics(search, "refused%")[1], 100.0 * blocking(100.0));
     assert_within(4.0, trial_metrics(search, "goodput")[2], SATURATION_PER_S);

@@ -10,6 +10,9 @@ use crate::figures::{ByName, Figure, LimitUse, Shape};
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 
+/// The ids of the gauges that fill up in healthy runs, and refuse nothing when they do.
+pub const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
+
 /// Names a quantity that each node has a limit for. Reports show the highest reading of any node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gauge {

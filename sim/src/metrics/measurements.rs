@@ -4,6 +4,7 @@
 //! Over several seeds, counts and lengths of windows are sums, latencies are pooled, and all else is the peak. A field
 //! that the runs did not measure has its default.
 
+use super::by_node::NodeLoads;
 use super::capacity::keeps_rising;
 use super::{Estimate, FaultEffect, FaultSize, Gauge, Removal, TimeRange, TimeSpent};
 use crate::figures::{ByName, Cell, Figure, LimitUse, Span};
@@ -28,6 +29,8 @@ pub struct Measurements<'a> {
     pub steady_latency: Option<&'a Latencies>,
     /// By class, and for [`TimeSpent::ALL_CLASSES`].
     pub time_spent: ByName<TimeSpent>,
+    /// Only plans whose nodes have roles measure it.
+    pub by_node: NodeLoads,
     /// Only a single run with a growing backlog has it.
     pub bottleneck: Option<Bottleneck>,
     /// The messages in flight at the end of the window.
@@ -133,13 +136,28 @@ impl Throughput {
     }
 }
 
-/// The result of repeating a run with twice as much of each resource in turn.
+/// The result of repeating a run with more of each resource in turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bottleneck {
     /// The one that helps most, if any helps.
     pub resource: Option<Resource>,
     /// The deliveries inside the measurement window of each repeat.
     pub completed: Vec<(Resource, u64)>,
+    /// The lane window of its repeat. It has a maximum, so it may be less than twice the original.
+    pub lane_window: Option<u64>,
+}
+
+impl Bottleneck {
+    /// What the repeat for a resource has changed.
+    pub fn change(&self, resource: Resource) -> String {
+        match (resource, self.lane_window) {
+            (Resource::Processor | Resource::Disk, _) => format!("twice the {}'s speed", resource.name()),
+            (Resource::Link, _) => "twice the bandwidth".to_owned(),
+            (Resource::LaneWindow, Some(window)) => format!("a lane window of {window}"),
+            (Resource::LaneWindow, None) => "a larger lane window".to_owned(),
+            (Resource::Latency, _) => "half the links' latency".to_owned(),
+        }
+    }
 }
 
 /// The peak of the fullest store.

@@ -5,6 +5,7 @@
 //! until it is delivered, because a retry may still do that.
 
 use super::backlog::Backlog;
+use super::by_node::NodeMeter;
 use super::effects::FaultEffects;
 use super::journey::{Failure, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
@@ -12,7 +13,7 @@ use super::series::MessageSeries;
 use super::slices::Slices;
 use super::stages::groups::Groups;
 use super::{BusyTimes, Move, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
-use crate::figures::{Figure, Shape};
+use crate::figures::{ByName, Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::paged_map::PagedMap;
@@ -21,7 +22,7 @@ use crate::outcome::Outcome;
 use crate::outcome::account::{Account, FailureKind, Loss, Offer, Period};
 use crate::units::{Lane, MessageId, SimTime};
 use rustc_hash::FxHashSet;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A message that has just settled.
@@ -50,8 +51,9 @@ pub(crate) struct Messages {
     pub met_in_window: FxHashSet<PeriodId>,
     /// The number of messages delivered in the window, whenever they were offered.
     completed: u64,
-    /// The latency of the messages offered in the window. Recorded only if there is a window.
-    latency: Latency,
+    /// The latency of the messages offered in the window, by class. Recorded only if there is a window.
+    latency: BTreeMap<&'static str, Latency>,
+    pub(super) by_node: Option<NodeMeter>,
     pub busy: BusyTimes,
     /// The stages of the messages offered in the window.
     stages: Groups,
@@ -74,7 +76,8 @@ impl Messages {
             account: Account::default(),
             met_in_window: FxHashSet::default(),
             completed: 0,
-            latency: Latency::default(),
+            latency: BTreeMap::new(),
+            by_node: NodeMeter::new(&causes.plan),
             busy: BusyTimes::new(causes.plan.nodes.len()),
             stages: Groups::default(),
             series: MessageSeries::new(slices),
@@ -194,15 +197,30 @@ impl Messages {
         let latency_ns = now.0 - trail.offered_at.0;
         self.series.deliver(now, latency_ns, class);
         let (fault, met) = self.effects.deliver(message, &journey);
-        self.completed += u64::from(self.is_measured(now));
-        let stages = journey.stages_at(now, &self.busy);
-        if self.is_measured(trail.offered_at) {
-            self.stages.add(class.unwrap_or_else(|| class_of(trail.lane, lanes)), stages);
+        let completed = u64::from(self.is_measured(now));
+        self.completed += completed;
+        let is_measured = self.is_measured(trail.offered_at);
+        let offered_class = class_of(trail.lane, lanes);
+        if let Some(by_node) = &mut self.by_node {
+            by_node.count(trail, offered_class, |load| {
+                load.completed += completed;
+                if is_measured {
+                    load.delivered += 1;
+                    load.latency_us += latency_ns / 1_000;
+                }
+            });
         }
-        if self.window.is_some() && self.is_measured(trail.offered_at) {
+        let stages = journey.stages_at(now, &self.busy);
+        if is_measured {
+            self.stages.add(class.unwrap_or(offered_class), stages);
+        }
+        if self.window.is_some() && is_measured {
             // Record the latency both from the offer and from the first frame that was sent.
             let sent_at = trail.hops.first().map_or(trail.offered_at, |hop| hop.sent_at);
-            self.latency.record(latency_ns, now.0 - sent_at.0);
+            self.latency
+                .entry(class.unwrap_or(offered_class))
+                .or_default()
+                .record(latency_ns, now.0 - sent_at.0);
             self.met_in_window.extend(&met);
         }
         if let Some(record) = self.record(message) {
@@ -264,6 +282,9 @@ impl Messages {
             *self.account.undelivered.entry(loss).or_default() += 1;
             if self.is_measured(trail.offered_at) {
                 self.met_in_window.extend(&met);
+                if let Some(by_node) = &mut self.by_node {
+                    by_node.count(trail, loss.class, |load| load.undelivered += 1);
+                }
             }
             if let Some(record) = self.log.as_mut().and_then(|log| log.records.get_mut(message)) {
                 if failure.kind == FailureKind::Waiting {
@@ -308,6 +329,18 @@ impl Messages {
         window.end.min(run_end).as_us().saturating_sub(window.start.as_us())
     }
 
+    /// Traffic of a single class has one row, whatever that class is, so that protections can be compared.
+    fn take_latency(&mut self) -> ByName<Latency> {
+        let by_class = std::mem::take(&mut self.latency);
+        let classes = BTreeSet::from_iter(self.account.offered.keys().map(|offer| offer.class));
+        if classes.len() > 1 {
+            return by_class.into_iter().collect();
+        }
+        let mut all = Latency::default();
+        by_class.values().for_each(|latency| all.add(latency));
+        ByName::from_iter([("traffic", all)])
+    }
+
     /// The metrics of a run that ended at `end`.
     pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let undelivered = self.account.share_in(Period::Measured, |_| true);
@@ -330,8 +363,7 @@ impl Messages {
             ),
         ];
         if self.window.is_some() {
-            let latency =
-                Shape::Latency([("traffic", std::mem::take(&mut self.latency))].into_iter().collect());
+            let latency = Shape::Latency(self.take_latency());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
         figures.push(backlog_over_time);

@@ -146,6 +146,9 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record, &measured));
         }
         self.instrument.finish(figures);
+        if let Some(by_node) = messages.by_node.take() {
+            by_node.finish(figures);
+        }
         let unseen = messages.effects.finish(idle_faults, outcome);
         // These are the limits that differ from production.
         outcome.figures.extend(settings);

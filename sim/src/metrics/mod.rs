@@ -8,11 +8,13 @@
 //! from the first message to the last.
 
 mod backlog;
+#[expect(missing_docs, reason = "it is internal")]
+pub(crate) mod by_node;
 pub(crate) mod capacity;
 pub(crate) mod effects;
 #[expect(missing_docs, reason = "it is internal")]
 pub(crate) mod estimate;
-mod gauge;
+pub(crate) mod gauge;
 #[expect(missing_docs, reason = "it is internal")]
 pub(crate) mod journey;
 #[cfg(any(feature = "streams", feature = "guard"))]
@@ -336,8 +338,11 @@ impl Metrics {
         }
     }
 
-    /// Keeps a reading for the trace, if the run has one.
+    /// Keeps a reading for the trace and for the table of hubs, if the run has them.
     pub(crate) fn record_reading(&mut self, gauge: Gauge, node: Option<NodeId>, value: u64) {
+        if let Some((by_node, node)) = self.messages.by_node.as_mut().zip(node) {
+            by_node.read_gauge(gauge.id, node, value);
+        }
         if let Some(log) = &mut self.messages.log {
             log.record_gauge(self.now, gauge, node, value);
         }

@@ -5,6 +5,7 @@
 //! from them. The times are estimates, and no run reads them.
 
 use super::keys::{LINKS, TRAFFIC};
+use super::traffic::FlowKeys;
 use super::{Key, Notation, Scenario, traffic};
 
 /// The requirements whose result a cycle can change.
@@ -58,6 +59,9 @@ impl Cycle {
 #[derive(Clone, Copy, Debug)]
 pub struct Load<'a> {
     scenario: &'a Scenario,
+    /// The flow whose keys it reads.
+    flow: FlowKeys<'a>,
+    senders: u64,
     /// The messages per second of all senders together. It is 0 without steady traffic, and in a closed loop
     /// until that has been measured.
     pub rate_per_s: f64,
@@ -66,22 +70,39 @@ pub struct Load<'a> {
 impl<'a> Load<'a> {
     /// The traffic that a scenario specifies.
     pub fn of(scenario: &'a Scenario) -> Self {
-        let mut load = Self { scenario, rate_per_s: 0.0 };
-        if traffic::is_used(scenario) {
-            let of_senders = load.senders() * load.value(&TRAFFIC.sender_rate_per_s);
-            load.rate_per_s = (load.value(&TRAFFIC.rate_per_s) + of_senders) / Notation::ONE as f64;
+        let flows = FlowKeys::all(scenario);
+        let senders = flows.iter().map(|flow| flow.most_ends()[0]).sum();
+        let rate: f64 = flows.iter().map(|flow| flow.highest_rate() as f64).sum();
+        let rate_per_s = if traffic::is_used(scenario) { rate / Notation::ONE as f64 } else { 0.0 };
+        Self { scenario, flow: FlowKeys::shared(scenario), senders, rate_per_s }
+    }
+
+    /// What each flow brings to one of its receivers, because limits and cycles belong to a node.
+    pub fn by_flow(&self) -> Vec<Self> {
+        if self.scenario.flows.is_empty() {
+            return vec![*self];
         }
-        load
+        let at_one_receiver = |flow: FlowKeys<'a>| {
+            let [senders, receivers] = flow.most_ends();
+            let rate_per_s = flow.highest_rate() as f64 / Notation::ONE as f64 / receivers as f64;
+            Self { flow, senders: senders.div_ceil(receivers), rate_per_s, ..*self }
+        };
+        FlowKeys::all(self.scenario).into_iter().map(at_one_receiver).collect()
+    }
+
+    /// The cycles of the scenario's protection, for each flow.
+    pub fn cycles(&self) -> Vec<Cycle> {
+        self.by_flow().iter().flat_map(|flow| self.scenario.protection.cycles(flow)).collect()
     }
 
     /// The highest value of any key of the scenario.
     pub fn value(&self, key: &Key) -> f64 {
-        self.scenario.distribution(key).bounds().1 as f64
+        self.scenario.distribution(self.flow.key(key)).bounds().1 as f64
     }
 
     /// The lowest value of any key of the scenario.
     pub fn lowest(&self, key: &Key) -> f64 {
-        self.scenario.distribution(key).bounds().0 as f64
+        self.scenario.distribution(self.flow.key(key)).bounds().0 as f64
     }
 
     /// The scenario that this is the traffic of.
@@ -90,8 +111,8 @@ impl<'a> Load<'a> {
     }
 
     /// The number of senders.
-    pub fn senders(&self) -> f64 {
-        self.value(&TRAFFIC.senders)
+    pub const fn senders(&self) -> f64 {
+        self.senders as f64
     }
 
     /// The mean time between two messages of one sender.
@@ -101,7 +122,8 @@ impl<'a> Load<'a> {
 
     /// Whether messages arrive independently.
     pub fn is_poisson(&self) -> bool {
-        self.value(&TRAFFIC.arrivals) > 0.0
+        let has_rate = traffic::is_used(self.scenario) && self.value(&TRAFFIC.in_flight) <= 0.0;
+        has_rate && self.value(&TRAFFIC.arrivals) > 0.0
     }
 
     /// Whether a log gives the arrivals. `rate_per_s` is then their mean.

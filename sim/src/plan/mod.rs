@@ -54,7 +54,7 @@ pub(crate) use generator::{Draft, Span};
 pub use generator::{generate, generate_swarm};
 pub use groundhog_engine::identity::signing::Crypto;
 pub use hardware::DiskProfile;
-pub(crate) use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
+pub(crate) use hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, NodeRole, Profile};
 pub(crate) use notation::Notation;
 pub(crate) use resource::Resource;
 pub use scenario::Kind;
@@ -189,6 +189,11 @@ impl Plan {
             is_fixed: false,
             own: Entry::default(),
         }
+    }
+
+    /// Whether its nodes are marked as hubs and spokes.
+    pub(crate) fn has_roles(&self) -> bool {
+        self.nodes.iter().any(|node| node.role.is_some())
     }
 }
 

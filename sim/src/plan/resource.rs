@@ -1,4 +1,4 @@
-//! Gives a plan twice as much of one resource, to find out by experiment what limits it.
+//! Gives a plan more of one resource, to find out by experiment what limits it.
 
 use super::{FaultKind, LinkFault, Plan};
 use serde::{Serialize, de::DeserializeOwned};
@@ -13,10 +13,12 @@ pub enum Resource {
     Link,
     /// The limit of streams on the transfers in flight in one lane. It refuses nothing, so messages wait at it.
     LaneWindow,
+    /// The speed at which frames travel. It limits the throughput of a full lane.
+    Latency,
 }
 
 impl Resource {
-    pub const ALL: [Self; 4] = [Self::Processor, Self::Disk, Self::Link, Self::LaneWindow];
+    pub const ALL: [Self; 5] = [Self::Processor, Self::Disk, Self::Link, Self::LaneWindow, Self::Latency];
 
     pub const fn name(self) -> &'static str {
         match self {
@@ -24,6 +26,7 @@ impl Resource {
             Self::Disk => "disk",
             Self::Link => "link",
             Self::LaneWindow => "lane window",
+            Self::Latency => "latency",
         }
     }
 }
@@ -42,7 +45,8 @@ fn halve<T: Serialize + DeserializeOwned>(model: &mut T, suffix: &str) {
 }
 
 impl Plan {
-    /// The plan in which all nodes or links have twice as much of a resource. `None` if it does not limit that.
+    /// The plan in which all nodes or links have twice as much of a resource, or as much as they can have. `None`
+    /// if that changes nothing.
     pub fn with_twice(&self, resource: Resource) -> Option<Self> {
         let mut plan = self.clone();
         match resource {
@@ -59,10 +63,16 @@ impl Plan {
                 halve(&mut plan.disk_model, "_ns");
             }
             Resource::Link => plan.double_bandwidths(),
+            Resource::Latency => plan.links.iter_mut().for_each(|link| halve(link, "_us")),
             Resource::LaneWindow => {}
         }
         self.protection.double(resource, &mut plan);
         (plan != *self).then_some(plan)
+    }
+
+    /// The lane window of a plan of streams, unless it has the default.
+    pub fn lane_window(&self) -> Option<u64> {
+        self.config.read::<Value>().ok()?.pointer("/options/lane_window")?.as_u64()
     }
 
     fn double_bandwidths(&mut self) {

@@ -6,15 +6,17 @@
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
+use super::keys::program::{ATTACKS, LOAD};
 use super::keys::properties::{DurationPart, ExecSupport, Subject, Topology};
 use super::script::Script;
+use super::traffic::Flow;
 use super::traffic::log::Log;
 use super::{Crypto, DiskProfile, Notation};
 use crate::protection::Protected;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// One key of a section.
 pub struct Key {
@@ -78,6 +80,16 @@ impl Key {
             exec: ExecSupport::Always,
             no_swarm: "",
         }
+    }
+
+    /// The key of a field in a list of entries, such as `script.4.down_us`. A key must be `'static`, so each
+    /// distinct one is leaked once.
+    pub(crate) fn of_entry(path: String, range: RangeInclusive<i64>, notation: Notation) -> &'static Self {
+        static KEYS: Mutex<BTreeMap<(String, i64, i64), &Key>> = Mutex::new(BTreeMap::new());
+        let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);
+        keys.entry((path, *range.start(), *range.end())).or_insert_with_key(|(path, ..)| {
+            Box::leak(Box::new(Self { notation, ..Self::new(path.clone().leak(), "", range, 0, None) }))
+        })
     }
 
     /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.
@@ -171,6 +183,10 @@ pub struct Scenario {
     pub draws: BTreeMap<&'static str, Draw>,
     /// The actions and faults at given nodes and times.
     pub script: Script,
+    /// Who sends to whom in `traffic.flows`. Their numbers are in `draws`.
+    pub flows: Vec<Flow>,
+    /// Whether its plans mark their hubs and spokes.
+    pub records_roles: bool,
     /// The log that is its load.
     pub log: Option<Arc<Log>>,
     /// When several scenarios are run together, how many of 1,000 seeds this one gets.
@@ -195,6 +211,8 @@ impl Scenario {
             disk: vec![(DiskProfile::Strict, 1)],
             draws: BTreeMap::new(),
             script: Script::default(),
+            flows: Vec::new(),
+            records_roles: false,
             log: None,
             seeds_per_thousand: 1_000,
             deviations: BTreeMap::new(),
@@ -210,6 +228,15 @@ impl Scenario {
     /// The value that it gives a key, or a field of its script such as `script.4.down_us`.
     pub fn get(&self, path: &str) -> Option<&Draw> {
         self.draws.get(path).or_else(|| self.script.value(path))
+    }
+
+    /// Turns off each kind of random load that it does not ask for, because it describes its own load.
+    pub(crate) fn drop_random_load(&mut self) {
+        for load in [&LOAD.bursts, &LOAD.after_quiesce_bursts, &LOAD.replays, &ATTACKS.number_gaps_every] {
+            if self.protection.vocabulary().keys().any(|key| key.path == load.path) {
+                self.draws.entry(load.path).or_insert(Draw::Fixed(0));
+            }
+        }
     }
 
     /// Scales a count from `counts_for` nodes to this scenario's number of nodes. A positive count never

@@ -67,6 +67,8 @@ fn plan_for(program: impl Program, settings: Settings<'_>) -> Plan {
         draws: defaults.iter().chain(settings).map(|(key, value)| (*key, Draw::Fixed(*value))).collect(),
         seeds_per_thousand: 1_000,
         script: Default::default(),
+        flows: Vec::new(),
+        records_roles: false,
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),

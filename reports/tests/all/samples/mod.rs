@@ -73,7 +73,9 @@ pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
             mail: None,
             options: Default::default(),
         }),
-        nodes: (0..32).map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() }).collect(),
+        nodes: (0..32)
+            .map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default(), role: None })
+            .collect(),
         links: (1..32).map(link).collect(),
         actions: (0..64).map(action).collect(),
         faults: (0..40).map(fault).collect(),

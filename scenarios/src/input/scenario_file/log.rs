@@ -21,7 +21,7 @@ pub(super) fn apply(
     settings: &[Setting],
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
-    if !has_traffic_section(scenario) {
+    if !has_traffic_section(scenario.protection) {
         return Ok(());
     }
     let is_set = |key: &Key| settings.iter().any(|setting| setting.key == key.path);

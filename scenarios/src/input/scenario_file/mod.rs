@@ -5,6 +5,8 @@
 //! error names the file, line and key, the expected value, and the nearest valid name.
 
 mod combinations;
+mod entry_list;
+mod flows;
 mod log;
 pub mod profile;
 pub mod question;
@@ -127,6 +129,7 @@ pub fn read_among(
     let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
     let script = script::ScriptSource::take(&mut reader, protection)?;
+    let flows = flows::take(&mut reader, protection)?;
     reader.reject_unknown_keys()?;
     if read_protection(&reader, available)?.is_some_and(|selected| selected.id() != protection.id()) {
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
@@ -142,6 +145,7 @@ pub fn read_among(
 
     script.add_to(&mut scenario, keeps_load);
     replace_traffic_amount(&mut scenario, settings);
+    flows::apply(&reader, &flows, &mut scenario)?;
     log::apply(&reader, file, settings, &mut scenario)?;
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.
@@ -210,6 +214,8 @@ fn read_top_level(
     let disk = |value: &Value<'_>| choice(value, |value| keyword(value, &DISK));
     Ok(Scenario {
         script: Default::default(),
+        flows: Vec::new(),
+        records_roles: false,
         log: None,
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),

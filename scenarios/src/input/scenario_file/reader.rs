@@ -4,6 +4,7 @@
 //! adds another assignment. The caller then reads each key with a function that converts its value.
 
 use crate::words::spelling::nearest;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::plan::script;
 use groundhog_sim::protections;
 use toml::Spanned;
@@ -142,7 +143,9 @@ impl<'a> Reader<'a> {
 
     /// Removes and returns the assignments to `name` and to the paths below it.
     pub fn take(&mut self, name: &str) -> Vec<Assignment<'a>> {
-        self.assignments.extract_if(.., |assignment| assignment.key.split('.').next() == Some(name)).collect()
+        let is_below =
+            |key: &str| key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+        self.assignments.extract_if(.., |assignment| is_below(&assignment.key)).collect()
     }
 
     pub fn has(&self, key: &str) -> bool {
@@ -174,8 +177,15 @@ impl<'a> Reader<'a> {
             return Err(self.error(assignment, assignment.key_offset, message));
         }
         let names = self.known.iter().copied().chain(self.sections()).chain([script::SECTION]);
-        // Only a script is a list of tables.
-        let is_list = assignment.value.get_ref().get(0).is_some_and(|item| item.get_ref().is_table());
+        let first_item = assignment.value.get_ref().get(0).map(Spanned::get_ref);
+        // Only a script and the flows are lists of tables, and only an entry of a script has a time.
+        let is_list = first_item.is_some_and(DeValue::is_table);
+        let is_flow =
+            first_item.is_some_and(|item| item.get("from").is_some() && item.get("at_us").is_none());
+        if is_flow && self.known.contains(&TRAFFIC.flows.path) {
+            let message = format!("no such key{}", suggestion(Some(TRAFFIC.flows.path)));
+            return Err(self.error(assignment, assignment.key_offset, message));
+        }
         if section != script::SECTION && (is_list || nearest(section, names) == Some(script::SECTION)) {
             let meant = if assignment.is_setting { "script.N.FIELD" } else { "[[script]]" };
             return Err(self.error(

@@ -1,7 +1,8 @@
 //! Reads the `[[script]]` of a scenario file, and settings such as `script.4.down_us`.
 
+use super::entry_list::{EntryList, EntrySource, children};
 use super::reader::{Assignment, Reader, ScenarioError, Value, ValueError, ValueResult, suggestion};
-use super::values::{choice, distribution, invalid, keyword, numeric_text};
+use super::values::{choice, distribution, invalid, keyword, text_of};
 use crate::input::entries;
 use crate::words::spelling::nearest;
 use groundhog_sim::internal::plan::script::{
@@ -13,6 +14,8 @@ use groundhog_sim::protection::Protected;
 use toml::de::DeValue;
 
 type Result<T> = std::result::Result<T, ScenarioError>;
+
+const LIST: EntryList = EntryList { path: SECTION, first_field: KIND_FIELD };
 
 /// The bounds of a range of nodes.
 const NODE_NUMBER: Key = Key::new("node", "", 0..=u16::MAX as i64, 0, None);
@@ -30,12 +33,6 @@ pub(super) struct ScriptSource {
     locations: Vec<String>,
 }
 
-/// The assignments to the fields of one entry. The last one to a field wins.
-struct EntrySource<'a> {
-    location: String,
-    assignments: Vec<Assignment<'a>>,
-}
-
 impl ScriptSource {
     /// Reads the script, and removes its assignments from `reader`.
     pub fn take(reader: &mut Reader<'_>, protection: Protected) -> Result<Self> {
@@ -44,7 +41,7 @@ impl ScriptSource {
             return Ok(source);
         }
         let mut listed_nodes = 0;
-        for (index, entry) in split_entries(reader)?.into_iter().enumerate() {
+        for (index, entry) in LIST.take(reader)?.into_iter().enumerate() {
             let kind = entry.read_kind(reader, protection)?;
             let parsed = entry.read_fields(reader, index, kind)?;
             listed_nodes += parsed.nodes.values().map(Vec::len).sum::<usize>();
@@ -77,73 +74,12 @@ impl ScriptSource {
     }
 }
 
-/// Groups the assignments by entry. A setting may add an entry after the last one.
-fn split_entries<'a>(reader: &mut Reader<'a>) -> Result<Vec<EntrySource<'a>>> {
-    let mut entries = Vec::new();
-    for assignment in reader.take(SECTION) {
-        let error = |message: String| reader.error(&assignment, assignment.key_offset, message);
-        if assignment.key == SECTION {
-            let list = assignment.value.get_ref().as_array();
-            let Some(tables) = list.filter(|items| items.iter().all(|item| item.get_ref().is_table())) else {
-                return Err(error(format!("expected a list of entries; start each with [[{SECTION}]]")));
-            };
-            entries.clear();
-            for (index, table) in tables.iter().enumerate() {
-                let entry = child(&assignment, &index.to_string(), table.span().start, table);
-                let location = reader.error(&entry, entry.key_offset, String::new()).location;
-                entries.push(EntrySource { location, assignments: children(&entry) });
-            }
-            continue;
-        }
-        let count = entries.len();
-        let index = assignment.key.split('.').nth(1).and_then(|index| index.parse::<usize>().ok());
-        match (index, field_name(&assignment)) {
-            (Some(index), name) if index < count && !name.is_empty() => {
-                entries[index].assignments.push(assignment)
-            }
-            (Some(index), KIND_FIELD) if index == count => {
-                entries.push(EntrySource {
-                    location: format!("--set: {SECTION}.{index}"),
-                    assignments: vec![assignment],
-                });
-            }
-            _ => {
-                return Err(error(format!(
-                    "expected {SECTION}.N.FIELD, where N counts from 0 and is below {count}; to add an entry, first set {}",
-                    script::path(count, KIND_FIELD)
-                )));
-            }
-        }
-    }
-    Ok(entries)
-}
-
-fn child<'a>(parent: &Assignment<'a>, name: &str, key_offset: usize, value: &Value<'a>) -> Assignment<'a> {
-    Assignment {
-        key: format!("{}.{name}", parent.key),
-        key_offset,
-        value: value.clone(),
-        is_setting: parent.is_setting,
-    }
-}
-
-/// One assignment for each key of a table.
-fn children<'a>(parent: &Assignment<'a>) -> Vec<Assignment<'a>> {
-    let fields = parent.value.get_ref().as_table().into_iter().flatten();
-    fields.map(|(name, value)| child(parent, name.get_ref(), name.span().start, value)).collect()
-}
-
-/// What follows `script.N.` in a path.
-fn field_name<'k>(assignment: &'k Assignment<'_>) -> &'k str {
-    assignment.key.splitn(3, '.').nth(2).unwrap_or_default()
-}
-
 impl EntrySource<'_> {
     fn read_kind(&self, reader: &Reader<'_>, protection: Protected) -> Result<&'static EntryKind> {
         let kinds = script::kinds(protection);
         let by_name = Vec::from_iter(kinds.iter().map(|kind| (kind.name.as_str(), *kind)));
         let Some(assignment) =
-            self.assignments.iter().rfind(|assignment| field_name(assignment) == KIND_FIELD)
+            self.assignments.iter().rfind(|assignment| LIST.field_name(assignment) == KIND_FIELD)
         else {
             let names = Vec::from_iter(by_name.iter().map(|(name, _)| *name)).join(", ");
             let message = format!("missing `{KIND_FIELD}` (one of {names})");
@@ -174,7 +110,9 @@ impl EntrySource<'_> {
     ) -> Result<ScriptEntry> {
         let mut entry = ScriptEntry::new(kind);
         let mut errors = Vec::new();
-        for assignment in self.assignments.iter().filter(|assignment| field_name(assignment) != KIND_FIELD) {
+        for assignment in
+            self.assignments.iter().filter(|assignment| LIST.field_name(assignment) != KIND_FIELD)
+        {
             assign(reader, index, assignment, &mut entry, &mut errors);
         }
         let missing = entry.missing_fields().map(|missing| format!("{}: {missing}", kind.name));
@@ -196,7 +134,7 @@ fn assign(
     errors: &mut Vec<ScenarioError>,
 ) {
     let kind = entry.kind;
-    let name = field_name(assignment);
+    let name = LIST.field_name(assignment);
     let names = Vec::from_iter(kind.fields.iter().map(|field| field.name.as_str()));
     let is_struct = names.iter().any(|known| known.split_once('.').is_some_and(|(outer, _)| outer == name));
     if let Some(field) = kind.field(name) {
@@ -278,12 +216,6 @@ fn read_value(value: &Value<'_>, field: &Field, index: usize) -> ValueResult<Dra
         }
     };
     Ok(if let [(only, _)] = choices[..] { Draw::Fixed(only) } else { Draw::OneOf(choices) })
-}
-
-/// The text of a value, or else its type.
-fn text_of(value: &Value<'_>) -> String {
-    let flag = value.get_ref().as_bool().map(|flag| flag.to_string());
-    flag.or_else(|| numeric_text(value)).unwrap_or_else(|| value.get_ref().type_str().to_owned())
 }
 
 fn node(value: &Value<'_>) -> ValueResult<NodeName> {

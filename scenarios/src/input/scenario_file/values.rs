@@ -193,3 +193,9 @@ fn reject_other_keys(table: &DeTable<'_>, names: &[&str]) -> ValueResult<()> {
     let message = format!("unknown key `{text}` in a distribution, expected {expected}{near}");
     Err(ValueError { offset: other.span().start, message })
 }
+
+/// The text of a value, or else its type.
+pub fn text_of(value: &Value<'_>) -> String {
+    let flag = value.get_ref().as_bool().map(|flag| flag.to_string());
+    flag.or_else(|| numeric_text(value)).unwrap_or_else(|| value.get_ref().type_str().to_owned())
+}

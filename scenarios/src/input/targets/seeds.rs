@@ -34,10 +34,15 @@ impl Target {
     }
 
     fn for_seed<'a>(&self, scenario: &'a Scenario, seed: u64) -> Cow<'a, Scenario> {
-        match &self.keys_of_seed(seed)[..] {
+        let mut scenario = match &self.keys_of_seed(seed)[..] {
             [] => Cow::Borrowed(scenario),
             keys => Cow::Owned(small_limits::applied(scenario, keys)),
+        };
+        let required = Requirement::scoped_metrics(&self.requirements.of_each_seed);
+        if self.scoped_metrics.iter().chain(&required).any(|metric| metric.scope.names_role()) {
+            scenario.to_mut().records_roles = true;
         }
+        scenario
     }
 
     /// The limits of the engine that this seed shrinks, with their values.

@@ -62,6 +62,7 @@ impl Metrics {
             rising: always_rising.map(|(gauge, _)| gauge).collect(),
             met_traffic: measured.met_traffic.iter().map(|(kind, times)| (kind, times > 0)).collect(),
             footprint: measured.footprint.unwrap_or_default(),
+            by_node: measured.by_node.clone(),
             fault_sizes: measured.fault_sizes.clone(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
             account: totals.account.clone(),

@@ -7,6 +7,7 @@ mod flatten;
 mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
+use groundhog_sim::internal::metrics::NodeLoads;
 use groundhog_sim::internal::metrics::{Account, FaultEffect, FaultSize, Footprint, Period, Removal};
 use groundhog_sim::internal::protection::LimitRefusal;
 use groundhog_sim::metrics::FOOTPRINT;
@@ -124,6 +125,7 @@ pub struct Metrics {
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
     pub footprint: Footprint,
+    pub by_node: NodeLoads,
     /// How large the faults and bursts really were.
     pub fault_sizes: Vec<FaultSize>,
     /// By the id of its metrics, the traced cost of each kind of fault, and the result of its experiment.

@@ -50,7 +50,7 @@ impl Required {
         let mut scoped = Vec::new();
         for metric in Requirement::scoped_metrics(requirements) {
             let messages = &recording.expect("a run with a scope keeps its messages").messages;
-            scoped.push(metric.measure(messages, outcome.covered));
+            scoped.push(metric.measure(plan, messages, outcome.covered));
         }
         let totals = Totals::of_run(plan, outcome, /* failed_determinism_check */ false);
         let judgements =

@@ -86,7 +86,8 @@ impl RunSummary {
         let is_reported = keep_run || !outcome.violations.is_empty();
         let mut scoped = Vec::new();
         if let Some(Recording { messages, .. }) = &recording {
-            scoped.extend(scoped_metrics.iter().map(|metric| metric.measure(messages, outcome.covered)));
+            scoped
+                .extend(scoped_metrics.iter().map(|metric| metric.measure(&plan, messages, outcome.covered)));
         }
         Ok(Self {
             scoped,

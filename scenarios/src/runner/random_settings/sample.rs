@@ -7,8 +7,7 @@
 use crate::input::scenario_file::{Setting, conflict};
 use crate::input::small_limits;
 use groundhog_sim::internal::plan::generator::generate_within;
-use groundhog_sim::internal::plan::keys::{MACHINES, TIME};
-use groundhog_sim::internal::plan::traffic::LOG_KEYS;
+use groundhog_sim::internal::plan::keys::{MACHINES, TIME, TRAFFIC};
 use groundhog_sim::internal::plan::{Dice, Notation};
 use groundhog_sim::internal::protection::Vocabulary;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};
@@ -189,7 +188,7 @@ fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         }
         // Select by path, because a released section lacks the keys that were added to it.
         let in_section = |key: &&Key| key.path.split('.').next() == Some(section.name);
-        let candidates: Vec<_> = vocabulary.keys().filter(in_section).filter(|key| !needs_log(key)).collect();
+        let candidates: Vec<_> = vocabulary.keys().filter(in_section).filter(|key| is_sampled(key)).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
             let enabling_key = choose_enabling_key(vocabulary, key, dice);
@@ -279,9 +278,9 @@ pub fn estimate_work(plan: &Plan) -> u64 {
     actions.fold(fixed_work as u64, u64::saturating_add)
 }
 
-/// The released [`LOG_KEYS`] lacks the later keys, which all hold text.
-fn needs_log(key: &Key) -> bool {
-    LOG_KEYS.contains(&key.path) || key.notation == Notation::Text
+/// Text has no range to sample, and the scale would only repeat what the rate does.
+fn is_sampled(key: &Key) -> bool {
+    key.notation != Notation::Text && key.path != TRAFFIC.scale.path
 }
 
 #[cfg(test)]
@@ -299,7 +298,7 @@ mod tests {
             let vocabulary = protection.vocabulary();
             let chosen: Vec<_> =
                 (0..2_000).flat_map(|_| choose_keys(vocabulary, &mut dice)).map(|key| key.path).collect();
-            for key in vocabulary.keys().filter(|key| !needs_log(key)) {
+            for key in vocabulary.keys().filter(|key| is_sampled(key)) {
                 assert!(chosen.contains(&key.path), "{}", key.path);
             }
         }

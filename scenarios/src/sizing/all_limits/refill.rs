@@ -20,6 +20,13 @@ pub fn share_of_introductions(load: &Load<'_>) -> f64 {
 
 /// Tokens per second at the busiest bucket, in the busiest `window_us` of a log. Any longer window gives the mean.
 pub fn rate(tokens: Tokens, load: &Load<'_>, window_us: u64) -> f64 {
+    let flows = load.by_flow();
+    let rates = flows.iter().map(|flow| rate_of_flow(tokens, flow, window_us));
+    // Each stream has its own bucket, but all introductions to a node share one.
+    if tokens == Tokens::Introductions { rates.sum() } else { rates.fold(0.0, f64::max) }
+}
+
+fn rate_of_flow(tokens: Tokens, load: &Load<'_>, window_us: u64) -> f64 {
     let cost = cost(tokens, load);
     let is_per_stream = tokens != Tokens::Introductions;
     let messages_per_s = if is_per_stream {

@@ -3,6 +3,7 @@
 
 mod partial;
 mod proof;
+mod saturation;
 mod warnings;
 
 use super::confirmation::has_flat_traffic;
@@ -72,6 +73,8 @@ pub struct Answer {
     pub so_far: Option<SoFar>,
     /// The answer as one sentence.
     pub sentence: String,
+    /// If the load was scaled: where the network gives way, and what helps.
+    pub saturation: Option<String>,
     /// A description of the interval from the answer to `clearly_bad`.
     interval: Option<String>,
     /// The traffic and faults under which the answer holds.
@@ -82,7 +85,7 @@ pub struct Answer {
     confirmation: Option<String>,
     /// How long the answer was proved for.
     pub proof: Option<String>,
-    /// The profile and the error of its model, if the disk or the CPU limits the answer.
+    /// The profile and the error of its model, if the answer depends on the disk or the CPU.
     pub model: Option<String>,
     /// Changes to the trials that cast no doubt on the answer.
     pub notes: Vec<String>,
@@ -133,6 +136,7 @@ impl Answer {
             clearly_bad,
             so_far,
             sentence,
+            saturation: boundary.and_then(|boundary| analysis.saturation(boundary)),
             interval: boundary.and_then(|boundary| analysis.interval(boundary, clearly_bad)),
             assumptions,
             binding_limit: analysis.binding_limit(status, boundary),

@@ -105,13 +105,11 @@ impl Analysis<'_> {
         let measured =
             if failing.metrics.measured_s <= 0.0 { self.search.passing_trial(good) } else { failing };
         let is_modelled = |(resource, _): &(Resource, u64)| *resource != Resource::Link;
-        if failing.bottleneck != Some(Resource::LaneWindow)
-            && !busy_resources(measured).iter().any(is_modelled)
-        {
+        if !failing.is_bound_by_lanes() && !busy_resources(measured).iter().any(is_modelled) {
             return None;
         }
         Some(format!(
-            "The disk or the processor limits the answer, so it holds for {}. With a calibrated profile, simulated throughput \
+            "The answer holds for {}. With a calibrated profile, simulated throughput \
              was {MEASURED_ERROR} (docs/reference/calibration.md).",
             self.experiment.machine()
         ))

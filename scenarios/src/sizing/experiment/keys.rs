@@ -4,6 +4,7 @@
 
 use crate::input::scenario_file::Setting;
 use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow};
 use groundhog_sim::internal::quantity::Unit;
 use groundhog_sim::internal::words::count;
 use groundhog_sim::plan::{Draw, Key, Scenario};
@@ -97,10 +98,11 @@ pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
     Some(key_of(scenario, path)?.format(max_value(scenario, path)))
 }
 
-/// The definition of a key, if the scenario's protection or script has it.
+/// The definition of a key, if the scenario's protection, script or flows have it.
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     let declared = scenario.protection.vocabulary().keys().find(|key| key.path == path);
-    declared.or_else(|| scenario.script.key(path))
+    let mut of_flows = (0..scenario.flows.len()).flat_map(|index| FLOW_KEYS.map(|key| Flow::key(index, key)));
+    declared.or_else(|| scenario.script.key(path)).or_else(|| of_flows.find(|key| key.path == path))
 }
 
 /// A duration without rounding, such as `1.285 s` or `3 d 10 h 30 min`.

@@ -23,12 +23,16 @@ use crate::requirements::column::Selector;
 use crate::requirements::requirement::Requirement;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::sizing::search::{Options, PRECISION_PERCENT, Phase};
+use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Adjustment, Draw, Plan, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 
 /// The key that bounds the share of new messages that a protection may refuse.
 const REFUSAL_BOUND: &str = GUARANTEE.max_refused_percent.path;
+
+/// The requirement of a search for the saturation. Any search also fails a load whose backlog keeps growing.
+const UNSATURATED: &str = "refused<=1%";
 
 /// The values to try. A scenario stores each value as an integer, without the unit that it was written with.
 pub enum Values {
@@ -98,6 +102,9 @@ impl<'a> Experiment<'a> {
         let lifts_refusal_bound = refusal_bound.is_some();
         let mut requirements = question.require;
         requirements.extend(refusal_bound);
+        if vary.is_range && requirements.is_empty() && vary.key == TRAFFIC.scale.path {
+            requirements.push(Requirement::parse(UNSATURATED)?);
+        }
         if vary.is_range && requirements.is_empty() {
             return Err(
                 "a search needs --require, such as 'p99<100ms'; --vary KEY=a,b,c only measures".into()

@@ -24,7 +24,7 @@ use crate::sizing::confidence::Assessment;
 use crate::sizing::levels;
 use crate::sizing::search::{Finding, Phase, Reading};
 use groundhog_reports::Failure;
-use groundhog_sim::internal::metrics::{EFFECT_PREFIX, UTILISATION};
+use groundhog_sim::internal::metrics::{Bottleneck, EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::series::Series;
@@ -80,8 +80,8 @@ pub struct Trial {
     pub ending: Ending,
     /// Why it does not pass although its log does, as a clause.
     pub missing_headroom: Option<String>,
-    /// The resource whose doubling helps most, if that was tested.
-    pub bottleneck: Option<Resource>,
+    /// The change that helps most, if that was tested.
+    pub bottleneck: Option<Bottleneck>,
     /// The `run` command that repeats the trial.
     pub repeat: String,
 }
@@ -89,6 +89,16 @@ pub struct Trial {
 impl Trial {
     pub const fn is_stretched(&self) -> bool {
         self.stretch_factor.is_some()
+    }
+
+    /// The resource of which more helps most, with the change that was tried.
+    pub fn best_change(&self) -> Option<(Resource, String)> {
+        let bottleneck = self.bottleneck.as_ref()?;
+        bottleneck.resource.map(|resource| (resource, bottleneck.change(resource)))
+    }
+
+    pub fn is_bound_by_lanes(&self) -> bool {
+        matches!(self.best_change(), Some((Resource::LaneWindow | Resource::Latency, _)))
     }
 
     /// The value to report for a metric. `None` if there was nothing to measure.

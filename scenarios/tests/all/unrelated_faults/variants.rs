@@ -160,7 +160,7 @@ fn postponed(plan: &Plan) -> Plan {
 
 fn add_node(plan: &mut Plan) -> u16 {
     let id = plan.nodes.len() as u16;
-    plan.nodes.push(NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() });
+    plan.nodes.push(NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default(), role: None });
     id
 }
 

@@ -34,6 +34,7 @@ pub(crate) const FAULT_SIZES: &str = "groundhog-fault-sizes";
 pub(crate) const ENDED_EARLY: &str = "groundhog-ended-early";
 pub(crate) const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
 const BOTTLENECK: &str = "groundhog-bottleneck";
+const REPEATED_WINDOW: &str = "size of the lane window";
 
 /// A class follows this. Its table has a row for each group of [`TimeSpent`], with the sums of its stages in
 /// microseconds, and the number of its messages.
@@ -67,7 +68,7 @@ pub fn is_internal(id: &str) -> bool {
 
 /// Whether a figure is about costs or classes that each seed may or may not have.
 pub fn is_cost(id: &str) -> bool {
-    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, STAGES_PREFIX];
+    let prefixes = [EFFECT_PREFIX, REMOVAL_PREFIX, RANGE_PREFIX, STAGES_PREFIX, by_node::PREFIX];
     prefixes.iter().any(|prefix| id.starts_with(prefix))
 }
 
@@ -121,6 +122,7 @@ impl Bottleneck {
     /// The note of its figure names the resource that helps most.
     pub fn store(&self, figures: &mut ByName<Figure>) {
         let counts = self.completed.iter().map(|(resource, messages)| (resource.name(), *messages));
+        let counts = counts.chain(self.lane_window.map(|window| (REPEATED_WINDOW, window)));
         let figure =
             Figure::new("Delivered with twice the resource", "messages", Shape::Counts(counts.collect()));
         figures.insert(BOTTLENECK, Figure { note: self.resource.map_or("", Resource::name), ..figure });
@@ -131,6 +133,7 @@ impl Bottleneck {
         Self {
             resource: Resource::ALL.into_iter().find(|resource| resource.name() == note),
             completed: Resource::ALL.into_iter().filter_map(completed).collect(),
+            lane_window: counts.get(REPEATED_WINDOW).copied(),
         }
     }
 }
@@ -182,6 +185,7 @@ impl<'a> Measurements<'a> {
                 let counts = rows.iter().filter_map(|(entry, cells)| Some((*entry, cells.first()?.number())));
                 self.ineffective_items = counts.collect();
             }
+            (_, Shape::Table { rows, .. }) if id.starts_with(by_node::PREFIX) => self.by_node.read(id, rows),
             (UNSERVED, Shape::Table { columns, rows }) => self.unserved = Some((columns, rows)),
             ("custody-stalls", Shape::Spans(stalls)) => self.custody_stalls = Some((stalls, figure.note)),
             (_, Shape::Limit { used, .. }) => _ = self.gauges.insert(id, *used),

@@ -106,5 +106,5 @@ fn sample_node(draft: &Draft, node: NodeId, allowance: &mut Allowance) -> NodePl
             draft.report_adjustment(key, clock.corrected_after_us, wrong_us, draft.longer_run_remedy());
         }
     }
-    NodePlan { id: node, cores, clock }
+    NodePlan { id: node, cores, clock, role: None }
 }

@@ -6,7 +6,7 @@
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
 use crate::plan::keys;
-use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
+use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan, NodeRole};
 use crate::sorted::{SharedSort, SortedSet};
 use crate::units::NodeId;
 
@@ -24,7 +24,7 @@ fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
 impl Draft {
     /// Links the nodes, and picks the hubs among them.
     pub(crate) fn draw_links(&mut self) {
-        self.hubs = self.sample_hubs();
+        self.hubs = if self.scenario.flows.is_empty() { self.sample_hubs() } else { self.deal_hubs() };
         let node_count = self.scenario.nodes as u16;
         let ring = (0..node_count).map(|id| sorted_ends(NodeId(id), NodeId((id + 1) % node_count)));
         let mut pairs: SortedSet<_> = ring.collect();
@@ -77,6 +77,42 @@ impl Draft {
             hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
         }
         hubs
+    }
+
+    /// Makes the first nodes the hubs, and deals the others out to them in order. Hubs share spokes only if there
+    /// are too few. Flows need this, because random spokes would leave many nodes without a hub.
+    fn deal_hubs(&self) -> Vec<Hub> {
+        let node_count = u64::from(self.scenario.nodes);
+        let requested_hubs = self.roll(&keys::LINKS.hubs, &mut self.dice("hubs", 0));
+        let requested_hubs = self.scale_to_nodes(&keys::LINKS.hubs, requested_hubs);
+        let hub_count = self.limit_and_report(&keys::LINKS.hubs, requested_hubs, node_count, MORE_NODES);
+        let other_count = node_count - hub_count;
+        let mut others = (hub_count..node_count).map(|id| NodeId(id as u16)).cycle();
+        let mut hubs = Vec::new();
+        for index in 0..hub_count {
+            let mut dice = self.dice("hub", index);
+            let spoke_count = if self.scenario.draws.contains_key(keys::LINKS.spokes.path) {
+                let requested = self.roll(&keys::LINKS.spokes, &mut dice);
+                self.limit_and_report(&keys::LINKS.spokes, requested, other_count, MORE_NODES)
+            } else {
+                other_count / hub_count + u64::from(index < other_count % hub_count)
+            };
+            let spokes = others.by_ref().take(spoke_count as usize).collect();
+            hubs.push(Hub { node: NodeId(index as u16), spokes, waves_us: Vec::new(), dice });
+        }
+        hubs
+    }
+
+    /// The role of each node, by id.
+    pub(in crate::plan) fn roles(&self) -> Vec<Option<NodeRole>> {
+        let mut roles = vec![None; self.scenario.nodes as usize + self.more.len()];
+        for spoke in self.hubs.iter().flat_map(|hub| &hub.spokes) {
+            roles[spoke.index()] = Some(NodeRole::Spoke);
+        }
+        for (hub, index) in self.hubs.iter().zip(0..) {
+            roles[hub.node.index()] = Some(NodeRole::Hub(index));
+        }
+        roles
     }
 
     /// Samples the properties of the link between two nodes, given with the lower id first.

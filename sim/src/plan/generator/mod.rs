@@ -182,6 +182,9 @@ fn finish(mut draft: Draft) -> Plan {
     draft.finish_script();
     let mut nodes = clocks::generate_nodes(&mut draft);
     draft.set_scripted_clocks(&mut nodes);
+    if draft.scenario.records_roles {
+        nodes.iter_mut().zip(draft.roles()).for_each(|(node, role)| node.role = role);
+    }
     let profile = machines::sample_profile(&draft);
     let disk_model = disk_model::sample(&draft);
     let processor_model = disk_model::sample_processor(&draft);

@@ -42,6 +42,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
     // As for skewed clocks, only nodes beyond the necessary two show that the author expects other traffic.
     if draft.steady.is_some()
         && draft.scenario.nodes > 2
+        && draft.scenario.flows.is_empty()
         && !draft.scenario.draws.contains_key("network.target")
     {
         let remedy = "every stall strikes the steady traffic, which has only one lane; set network.target=any and \

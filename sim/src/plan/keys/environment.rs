@@ -107,8 +107,8 @@ declare! {
     LINKS LinkKeys links {
         /// Number of hubs, the nodes that get most of the traffic and faults.
         hubs = 4, COUNT, topology: NoRing;
-        /// Nodes linked to each hub.
-        spokes = 5, 1..=64, needs: &[hubs], topology: NoRing;
+        /// Nodes linked to each hub. With traffic.flows, the default divides all other nodes among the hubs.
+        spokes = 5, 1..=1_000, needs: &[hubs], topology: NoRing;
         /// Random pairs of nodes to link. A pair that is already linked adds nothing.
         chords = 8, COUNT, topology: NoRing;
         /// Minimum one-way latency of a link, in microseconds.
@@ -131,7 +131,7 @@ declare! {
 }
 
 declare! {
-    /// A steady load from additional sender nodes to the first hub.
+    /// A steady load: flows between the nodes, or one flow from additional sender nodes to the first hub.
     TRAFFIC TrafficKeys traffic {
         /// Messages per second from all senders together. Fractions are allowed.
         rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, example: Some("100"), sends: true;
@@ -139,10 +139,12 @@ declare! {
         sender_rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
         /// Messages kept in flight by all senders together (a closed loop), instead of a rate.
         in_flight = 0, 0..=100_000, sends: true;
+        /// A list of flows, instead of one rate. Each has `from`, `to`, and `rate_per_s` or `sender_rate_per_s`, and can have `class`, `bytes`, `arrivals` and `jitter_us`.
+        flows = 0, SIZE, notation: Text, example: Some("LIST"), sends: true;
         /// Number of senders. They are added to the scenario's nodes.
         senders = 1, 1..=10_000;
-        /// Whether messages are evenly spaced or form a Poisson process.
-        arrivals = 0, 0..=1, notation: Words(ARRIVALS);
+        /// Whether messages are evenly spaced, which is the best case, or come at random times, as those of independent senders do.
+        arrivals = 1, 0..=1, notation: Words(ARRIVALS);
         /// Maximum random delay of each send, in microseconds.
         jitter_us = 0, WAIT_US;
         /// When the traffic starts, in milliseconds. Nodes need some time to boot.
@@ -163,7 +165,7 @@ declare! {
         time_format = 0, SIZE, notation: Text;
         /// The part of the log to use, such as `2026-01-31..2026-02-01`. The end is excluded, and either time may be left out.
         period = 0, SIZE, notation: Text;
-        /// Multiplies the log's messages at each moment, and its senders. Fractions are allowed.
-        scale = 1_000_000, 1..=10_000_000_000, notation: Decimal, needs: &[log];
+        /// Multiplies the rate of every flow, the messages in flight, or the messages and senders of a log. Fractions are allowed.
+        scale = 1_000_000, 1..=10_000_000_000, notation: Decimal;
     }
 }

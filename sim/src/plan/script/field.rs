@@ -1,6 +1,7 @@
 //! The fields of an entry: their types, their defaults, and their locations in the JSON of a plan.
 
 use crate::plan::Key;
+use crate::plan::Notation;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -109,15 +110,10 @@ pub(super) fn set(json: &mut Value, path: &[String], value: Value) {
 }
 
 impl Field {
-    /// This field of the entry at `index`, as a key of the scenario. A key must be `'static`, so each distinct one is
-    /// leaked once.
+    /// This field of the entry at `index`, as a key of the scenario.
     pub fn key(&self, index: usize) -> &'static Key {
-        static KEYS: Mutex<BTreeMap<(String, i64, i64), &Key>> = Mutex::new(BTreeMap::new());
         let range =
             if let FieldType::Integer(range) = &self.values { range.clone() } else { i64::MIN..=i64::MAX };
-        let mut keys = KEYS.lock().unwrap_or_else(PoisonError::into_inner);
-        keys.entry((super::path(index, &self.name), *range.start(), *range.end())).or_insert_with_key(
-            |(path, ..)| Box::leak(Box::new(Key::new(path.clone().leak(), "", range, 0, None))),
-        )
+        Key::of_entry(super::path(index, &self.name), range, Notation::Integer)
     }
 }

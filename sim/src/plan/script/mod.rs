@@ -24,7 +24,6 @@ pub use nodes::{NodeChoice, NodeName};
 pub(crate) use schema::{ClassName, TableName};
 pub(crate) use trace::{EntryTrace, INEFFECTIVE, IneffectiveItems};
 
-use super::keys::program::{ATTACKS, LOAD};
 use super::{Draw, Key, Scenario};
 use crate::protection::Protected;
 use std::collections::BTreeMap;
@@ -126,13 +125,8 @@ impl Script {
         for (key, value) in implied.chain(&scenario.protection.script_defaults()) {
             scenario.draws.entry(key.path).or_insert(Draw::Fixed(*value));
         }
-        if keeps_load || !self.has_sends() {
-            return;
-        }
-        for load in [&LOAD.bursts, &LOAD.after_quiesce_bursts, &LOAD.replays, &ATTACKS.number_gaps_every] {
-            if scenario.protection.vocabulary().keys().any(|key| key.path == load.path) {
-                scenario.draws.entry(load.path).or_insert(Draw::Fixed(0));
-            }
+        if !keeps_load && self.has_sends() {
+            scenario.drop_random_load();
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The names of nodes in a script.
+//! The names of nodes in scripts, flows and scopes.
 
 use super::{Script, ScriptEntry};
-use crate::plan::{Dice, Draft};
+use crate::plan::{Dice, Draft, NodeRole};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use std::collections::BTreeMap;
@@ -9,11 +9,16 @@ use std::collections::BTreeMap;
 /// How often a random node is sampled, until it is one that its entry does not name yet.
 const MAX_ATTEMPTS: usize = 100;
 
-/// How a script names one node or several.
+/// The name of one node or of several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NodeName {
     Id(u16),
+    /// The hub with this index.
+    Hub(u16),
+    Hubs,
+    Spokes,
+    All,
     /// A random node of the scenario.
     Any,
     /// The receiver of the steady traffic.
@@ -40,8 +45,10 @@ pub enum NodeChoice {
 
 impl NodeName {
     /// What [`parse`](Self::parse) accepts.
-    pub const SYNTAX: &str =
-        "a node's number from 0, any, receiver, senders, all-senders, sender-N or server";
+    pub const SYNTAX: &str = "a node's number from 0, hubs, spokes, all, hub-N, any, receiver, senders, all-senders, sender-N or server";
+
+    /// What [`parse_fixed`](Self::parse_fixed) accepts.
+    pub const FIXED_SYNTAX: &str = "a node's number from 0, hubs, spokes, all or hub-N";
 
     pub fn parse(text: &str) -> Option<Self> {
         Some(match text {
@@ -52,19 +59,73 @@ impl NodeName {
             "server" => Self::Server,
             _ => match text.strip_prefix("sender-") {
                 Some(index) => Self::Sender(index.parse().ok()?),
+                None => Self::parse_fixed(text)?,
+            },
+        })
+    }
+
+    /// Reads the names that depend only on the topology.
+    pub fn parse_fixed(text: &str) -> Option<Self> {
+        Some(match text {
+            "hubs" => Self::Hubs,
+            "spokes" => Self::Spokes,
+            "all" => Self::All,
+            _ => match text.strip_prefix("hub-") {
+                Some(index) => Self::Hub(index.parse().ok()?),
                 None => Self::Id(text.parse().ok()?),
             },
         })
     }
 
+    pub const fn is_role(self) -> bool {
+        matches!(self, Self::Hub(_) | Self::Hubs | Self::Spokes)
+    }
+
+    /// Whether a name from [`parse_fixed`](Self::parse_fixed) stands for this node.
+    pub fn includes(self, node: NodeId, role: Option<NodeRole>) -> bool {
+        match (self, role) {
+            (Self::Id(id), _) => id == node.0,
+            (Self::Hub(index), _) => role == Some(NodeRole::Hub(index)),
+            (Self::All, _) | (Self::Hubs, Some(NodeRole::Hub(_))) | (Self::Spokes, Some(NodeRole::Spoke)) => {
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// The nodes that any of these fixed names stands for, in ascending order. `roles` has the role of each node.
+    pub(in crate::plan) fn select(names: &[Self], roles: &[Option<NodeRole>]) -> Vec<NodeId> {
+        let nodes = (0..roles.len()).map(|id| NodeId(id as u16));
+        nodes.filter(|node| names.iter().any(|name| name.includes(*node, roles[node.index()]))).collect()
+    }
+
+    /// Fails unless a fixed name stands for a node in a network of this size.
+    pub(in crate::plan) fn check_exists(self, nodes: usize, hubs: usize) -> Result<(), String> {
+        match self {
+            Self::Id(id) if usize::from(id) >= nodes => {
+                Err(format!("there is no node {id}; the nodes are 0 to {}", nodes - 1))
+            }
+            _ if self.is_role() && hubs == 0 => {
+                Err("there are no hubs; set links.hubs, and use no ring".to_owned())
+            }
+            Self::Hub(index) if usize::from(index) >= hubs => {
+                Err(format!("there is no hub-{index}; the hubs are hub-0 to hub-{}", hubs - 1))
+            }
+            Self::Spokes if hubs >= nodes => {
+                Err("there are no spokes; raise nodes or lower links.hubs".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn resolve(self, draft: &Draft, dice: &mut Dice) -> Result<Vec<NodeId>, String> {
         let steady =
             || draft.steady.as_ref().ok_or("only [traffic] has a receiver and senders; give a number");
-        let node_count = draft.scenario.nodes as usize + draft.more.len();
+        self.check_exists(draft.scenario.nodes as usize + draft.more.len(), draft.hubs.len())?;
         let node = match self {
-            Self::Id(id) if usize::from(id) < node_count => NodeId(id),
-            Self::Id(id) => {
-                return Err(format!("there is no node {id}; the nodes are 0 to {}", node_count - 1));
+            Self::Id(id) => NodeId(id),
+            Self::Hub(_) | Self::Hubs | Self::Spokes | Self::All => {
+                return Ok(Self::select(&[self], &draft.roles()));
             }
             Self::Any => NodeId(dice.below(draft.scenario.nodes.into()) as u16),
             Self::Receiver => steady()?.receiver,

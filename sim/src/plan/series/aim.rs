@@ -20,6 +20,7 @@ use std::ops::Range;
 
 #[derive(Debug)]
 pub(crate) struct Steady {
+    /// That of the first sender, if there are several.
     pub receiver: NodeId,
     /// In ascending order.
     pub senders: Vec<NodeId>,

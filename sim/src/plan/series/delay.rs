@@ -3,7 +3,8 @@
 //! When the period ends, the frames that it still holds arrive at once. So no frame is delayed for longer than
 //! the period lasts.
 
-use crate::plan::keys::{LINKS, NETWORK, TIME, TRAFFIC};
+use crate::plan::keys::{LINKS, NETWORK, TIME};
+use crate::plan::traffic::FlowKeys;
 use crate::plan::{Key, Notation, Scenario, traffic};
 
 /// The time that is added to each period of delay. Nothing is added unless the scenario gives the delay but
@@ -19,17 +20,20 @@ pub(crate) fn added_period_ms(scenario: &Scenario) -> u64 {
     // A frame gets the whole delay if it is sent this long before the period ends.
     let transit_us = highest(&NETWORK.delay_us) + highest(&LINKS.latency_us) + highest(&LINKS.jitter_us);
     // The time before that is the default period, but long enough for every sender to send a message.
-    let interval_ms = if has_traffic { longest_sender_interval_ms(scenario) } else { 0 };
+    let interval_ms = if has_traffic {
+        FlowKeys::all(scenario).into_iter().map(|flow| sender_interval_ms(scenario, flow)).max().unwrap_or(0)
+    } else {
+        0
+    };
     transit_us.div_ceil(1_000) + interval_ms.saturating_sub(highest(&NETWORK.lasts_ms))
 }
 
 /// The mean time between two messages of one sender, or 0 in a closed loop.
-fn longest_sender_interval_ms(scenario: &Scenario) -> u64 {
+fn sender_interval_ms(scenario: &Scenario, flow: FlowKeys<'_>) -> u64 {
     let lowest = |key: &Key| scenario.distribution(key).bounds().0.unsigned_abs();
-    let (_, senders) = scenario.distribution(&TRAFFIC.senders).bounds();
-    let senders = traffic::log::sender_nodes(senders.unsigned_abs());
-    // A scenario sets at most one of the two rates. `Notation::ONE` is one message per second.
-    let total_rate = lowest(&TRAFFIC.rate_per_s) + senders * lowest(&TRAFFIC.sender_rate_per_s);
+    let senders = flow.most_sending_nodes();
+    // `Notation::ONE` is one message per second.
+    let total_rate = flow.total_rate(senders, lowest);
     if total_rate == 0 {
         return 0;
     }

@@ -18,6 +18,9 @@ const AFTERMATH_DIVISOR: u64 = 8;
 impl Series<'_> {
     /// How many occurrences can be in progress, if no two may overlap at the same node or link.
     pub(super) fn max_concurrent(&self, sender_count: u64) -> u64 {
+        if !self.scenario.flows.is_empty() && self.target() == Target::Any {
+            return self.scenario.nodes.into();
+        }
         // If each occurrence affects only one sender, different senders can have one at the same time. A
         // burst comes from one sender unless it targets `AllSenders`. A fault moves from sender to sender
         // only if it targets `Senders`.

@@ -45,7 +45,8 @@ pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         }
         let measured_from_us = (max_value(&TRAFFIC.start_ms) + max_value(&TRAFFIC.warmup_ms)) * 1_000;
         faults_end_us = faults_end_us.max(measured_from_us + measured_us);
-        sender_count = traffic::log::sender_nodes(max_value(&TRAFFIC.senders));
+        sender_count =
+            traffic::FlowKeys::all(scenario).iter().map(traffic::FlowKeys::most_sending_nodes).sum();
     }
     for series in Series::all(scenario) {
         if let Some(problem) = excess_occurrences(&series, faults_end_us, sender_count) {

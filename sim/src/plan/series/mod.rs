@@ -206,7 +206,11 @@ fn section_target(scenario: &Scenario, path: &str) -> Target {
     };
     // A `target` key must have a single value, so both bounds are equal.
     let (_, index) = scenario.distribution(target_key).bounds();
-    Target::ALL[index as usize]
+    match Target::ALL[index as usize] {
+        // Flows have no single receiver.
+        Target::Auto if !scenario.flows.is_empty() => Target::Any,
+        target => target,
+    }
 }
 
 fn find_key(scenario: &Scenario, path: &str) -> Option<&'static Key> {

@@ -4,6 +4,7 @@
 //! it. Faults and scripts are then placed as for any other traffic.
 
 use super::TRAFFIC;
+use super::flows::multiplied;
 use super::logged_flow::LoggedFlow;
 use crate::plan::{Dice, Notation, Scenario};
 use crate::sorted::{SharedSort, SortedMap};
@@ -91,7 +92,7 @@ type MessagesByFlow = SortedMap<(u64, Option<Class>), Vec<FlowMessage>>;
 
 /// `amount` times the scenario's `traffic.scale`, rounded up.
 pub fn scaled(scenario: &Scenario, amount: u64) -> u64 {
-    (amount * scale_of(scenario)).div_ceil(ONE)
+    multiplied(amount, scale_of(scenario))
 }
 
 /// In millionths.

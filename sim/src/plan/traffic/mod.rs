@@ -11,6 +11,7 @@
 mod check;
 mod conflicts;
 mod extra_accounts;
+mod flows;
 mod generate;
 pub mod log;
 mod logged_flow;
@@ -19,6 +20,7 @@ pub(crate) mod schedule;
 pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use conflicts::conflict;
 pub(crate) use extra_accounts::ExtraAccounts;
+pub use flows::{FLOW_KEYS, Flow, FlowKeys};
 pub use generate::{Sender, Traffic, has_traffic_section, is_used};
 pub(crate) use logged_flow::LoggedFlow;
 
@@ -31,12 +33,8 @@ use std::ops::Range;
 pub const SECTION: Section = TrafficKeys::SECTION;
 
 /// The keys that set the amount of traffic. A scenario uses at most one of them.
-pub const AMOUNT_KEYS: [&str; 3] =
-    [TRAFFIC.rate_per_s.path, TRAFFIC.sender_rate_per_s.path, TRAFFIC.in_flight.path];
-
-/// The keys that apply only to a log.
-pub const LOG_KEYS: [&str; 4] =
-    [TRAFFIC.log.path, TRAFFIC.columns.path, TRAFFIC.period.path, TRAFFIC.scale.path];
+pub const AMOUNT_KEYS: [&str; 4] =
+    [TRAFFIC.rate_per_s.path, TRAFFIC.sender_rate_per_s.path, TRAFFIC.in_flight.path, TRAFFIC.flows.path];
 
 /// The maximum number of messages that a rate or a log may produce in one run. Invariants keep state for each of them.
 pub const MAX_MESSAGES: u64 = 10_000_000;

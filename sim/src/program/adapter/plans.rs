@@ -18,8 +18,10 @@ impl<P: Program> ProgramProtection<P> {
         let traffic = Traffic::sample(draft);
         draft.draw_links();
         let senders = traffic.map(|traffic| traffic.add_senders(draft)).unwrap_or_default();
-        // Link each sender of the steady traffic to its receiver.
-        senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
+        // The senders of flows are linked already.
+        if draft.scenario.flows.is_empty() {
+            senders.iter().for_each(|sender| draft.add_spoke(sender.node, sender.to));
+        }
         let scripted_sends = draft.begin_script();
         // A program uses only one channel of a connection.
         draft.links.iter_mut().for_each(|link| link.channels = 1);

@@ -94,7 +94,7 @@ pub fn idle_plan(nodes: u16) -> Plan {
             options: Default::default(),
         }),
         nodes: (0..nodes)
-            .map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default() })
+            .map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default(), role: None })
             .collect(),
         links,
         quiesce_us: QUIESCE_US,

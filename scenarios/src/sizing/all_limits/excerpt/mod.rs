@@ -85,7 +85,7 @@ impl Excerpt {
         }
         let ids = limits.iter().find(|limit| limit.facts.content == Content::Ids);
         let mut lengths_s = WINDOWS_S.to_vec();
-        for cycle in scenario.protection.cycles(&load) {
+        for cycle in load.cycles() {
             if let Some(ids) = ids.filter(|ids| ids.gauge().is_some_and(|id| cycle.metrics.contains(&id))) {
                 let peak = windows(cycle.fill_s).messages;
                 selection.add(peak.rows.clone(), Kept::All);

@@ -81,6 +81,8 @@ fn plan() -> Plan {
             draws: [("registry.max_entries", Draw::Fixed(2))].into(),
             seeds_per_thousand: 1_000,
             script: Default::default(),
+            flows: Vec::new(),
+            records_roles: false,
             log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),

@@ -65,8 +65,9 @@ fn violations(history: &[Action]) -> Vec<String> {
 /// mail.
 fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String> {
     let mut plan = Ledger::plan();
-    plan.nodes =
-        (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
+    plan.nodes = (0..4)
+        .map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default(), role: None })
+        .collect();
     let mut ledger = Ledger::checking(Mail::ID, plan);
     // Make nodes 0 to 2, which are all but the receiver, available as carriers. The invariant counts only
     // nodes that are ready, and `restarted` reports a node as ready.

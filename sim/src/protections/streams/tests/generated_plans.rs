@@ -30,6 +30,8 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         draws: BTreeMap::new(),
         seeds_per_thousand: 1_000,
         script: Default::default(),
+        flows: Vec::new(),
+        records_roles: false,
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),

@@ -133,7 +133,7 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         // Only a minimal case has this field, which names the invariant that it violates.
         config: Entry::of(&Config { delegation_lifetime_ms: 86_400_000, quota: None, ..Config::default() }),
         nodes: (0..nodes)
-            .map(|id| NodePlan { id: NodeId(id), cores: 8, clock: ClockPlan::default() })
+            .map(|id| NodePlan { id: NodeId(id), cores: 8, clock: ClockPlan::default(), role: None })
             .collect(),
         links: (0..nodes)
             .flat_map(|a| (1..=NEIGHBOURS_PER_SIDE).map(move |distance| link(a, (a + distance) % nodes)))

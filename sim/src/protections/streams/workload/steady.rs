@@ -10,7 +10,7 @@ use crate::plan::generator::adjust::Effect;
 use crate::plan::keys::streams::RELAYS;
 use crate::plan::traffic::{Sender, Traffic};
 
-/// The class of steady traffic, unless a log gives another.
+/// The class of steady traffic, unless a log or a flow gives another.
 pub(crate) const CLASS: Class = Class::Application;
 
 /// Adds the senders and their actions. [`attach_schedules`] completes the actions.
@@ -20,8 +20,10 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
     let route = if draft.ring.is_some() { Route::Ring } else { Route::Links };
     let nodes = Sender::nodes(&senders);
     let accounts = traffic.senders_on_shared_nodes().unwrap_or(nodes.len());
+    // The senders of flows are linked already, and members of a ring connect on demand.
+    let needs_links = route == Route::Links && draft.scenario.flows.is_empty();
     let relay_count =
-        if route == Route::Links { choose_relay_count(draft, receiver, nodes.len(), accounts) } else { 0 };
+        if needs_links { choose_relay_count(draft, receiver, nodes.len(), accounts) } else { 0 };
     let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
     for relay in &relays {
         // This links the relay to the receiver.
@@ -38,13 +40,12 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
         let via = relays_in_turn.next();
         match via {
             Some(relay) => draft.link(node, relay),
-            None if route == Route::Links => draft.add_spoke(node, receiver),
-            // Members of a ring connect on demand.
+            None if needs_links => draft.add_spoke(node, receiver),
             None => {}
         }
-        for &Sender { at_us, count, every_us, bytes, class, .. } in of_node {
+        for &Sender { to, at_us, count, every_us, bytes, class, .. } in of_node {
             let burst =
-                Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, class.unwrap_or(CLASS)) };
+                Burst { via, route, count, every_us, bytes, ..Burst::one(to, class.unwrap_or(CLASS)) };
             draft.add_action(at_us, node, Act::Send(burst));
         }
     }

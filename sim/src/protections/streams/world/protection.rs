@@ -99,6 +99,13 @@ impl Protection for Streams {
                     plan.own.change(|own: &mut Own| own.ring = Some(ring));
                 }
             }
+            Resource::Latency if let Ok(Own { ring: Some(mut ring) }) = plan.own.read() => {
+                for (low, high) in [&mut ring.links.latency_us, &mut ring.links.jitter_us] {
+                    *low = low.div_ceil(2);
+                    *high = high.div_ceil(2);
+                }
+                plan.own.change(|own: &mut Own| own.ring = Some(ring));
+            }
             _ => {}
         }
     }

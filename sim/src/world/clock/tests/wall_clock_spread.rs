@@ -18,7 +18,7 @@ const QUIESCE_US: u64 = 100_000_000;
 const UNTIMED: When = When::Poll { node: NodeId(FAULTY_NODE), life: Life(0), poll: 9 };
 
 fn node(id: u16, clock: ClockPlan) -> NodePlan {
-    NodePlan { id: NodeId(id), cores: 1, clock }
+    NodePlan { id: NodeId(id), cores: 1, clock, role: None }
 }
 
 fn clock_fault(id: u32, at: When, until_us: Option<u64>, node: u16, fault: ClockFault) -> Fault {

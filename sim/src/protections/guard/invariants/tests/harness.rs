@@ -77,6 +77,8 @@ pub fn plan() -> Plan {
         draws: [("load.replays", Draw::Fixed(0))].into(),
         seeds_per_thousand: 1_000,
         script: Default::default(),
+        flows: Vec::new(),
+        records_roles: false,
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),

@@ -34,7 +34,7 @@ use std::sync::Arc;
 pub fn plan_of_a_burst(node: u16, to: u16, count: u32) -> Plan {
     let burst = Burst { count, bytes: 1, ..Burst::one(NodeId(to), Class::Application) };
     let clock = ClockPlan::default();
-    let nodes = (0..4).map(|node| NodePlan { id: NodeId(node), cores: 1, clock }).collect();
+    let nodes = (0..4).map(|node| NodePlan { id: NodeId(node), cores: 1, clock, role: None }).collect();
     let action = Action { id: ActionId(0), at_us: 0, node: NodeId(node), act: Act::Send(burst).into() };
     Plan { nodes, actions: vec![action], ..Ledger::plan() }
 }

@@ -145,7 +145,7 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
             options: Default::default(),
         }),
         nodes: (0..nodes)
-            .map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() })
+            .map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default(), role: None })
             .collect(),
         links: Vec::<LinkPlan>::new(),
         actions: vec![Action { id: ACTION, at_us: 0, node: NodeId(0), act: Act::Send(burst).into() }],

@@ -1,0 +1,122 @@
+//! Reads `traffic.flows`, and settings such as `traffic.flows.2.bytes`.
+
+use super::entry_list::{EntryList, EntrySource};
+use super::reader::{Reader, ScenarioError, Value, ValueError, ValueResult, suggestion};
+use super::values::{distribution, invalid, keyword, text_of};
+use crate::words::spelling::nearest;
+use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::streams::RELAYS;
+use groundhog_sim::internal::plan::script::NodeName;
+use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section};
+use groundhog_sim::plan::Scenario;
+use groundhog_sim::protection::Protected;
+use toml::de::DeValue;
+
+const LIST: EntryList = EntryList { path: "traffic.flows", first_field: "from" };
+
+/// Each flow can become an action for each link, so a plan has no room for many more.
+const MAX_FLOWS: usize = 1_000;
+
+/// Removes the flows from `reader`, which knows only keys with fixed names.
+pub(super) fn take<'a>(
+    reader: &mut Reader<'a>,
+    protection: Protected,
+) -> Result<Vec<EntrySource<'a>>, ScenarioError> {
+    if has_traffic_section(protection) { LIST.take(reader) } else { Ok(Vec::new()) }
+}
+
+pub(super) fn apply(
+    reader: &Reader<'_>,
+    entries: &[EntrySource<'_>],
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    if entries.is_empty() {
+        return Ok(());
+    }
+    if let Some(EntrySource { location, .. }) = entries.get(MAX_FLOWS) {
+        let message = format!("a scenario may have at most {MAX_FLOWS} flows");
+        return Err(ScenarioError { location: location.clone(), message });
+    }
+    let amounts = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight, &TRAFFIC.log];
+    let amounts = amounts.map(|key| (key, "give each flow a rate, or use traffic.scale"));
+    let senders = [&TRAFFIC.senders, &RELAYS.relays, &RELAYS.newcomers].map(|key| (key, "leave it out"));
+    for (key, remedy) in amounts.into_iter().chain(senders) {
+        reader
+            .error_at(key.path, format!("traffic.flows replaces this key; {remedy}"))
+            .map_or(Ok(()), Err)?;
+    }
+    let flows = entries.iter().enumerate().map(|(index, entry)| read(reader, index, entry, scenario));
+    Flow::add_all(flows.collect::<Result<_, _>>()?, scenario);
+    Ok(())
+}
+
+/// Reads one flow, and stores its numbers in `scenario`.
+fn read(
+    reader: &Reader<'_>,
+    index: usize,
+    entry: &EntrySource<'_>,
+    scenario: &mut Scenario,
+) -> Result<Flow, ScenarioError> {
+    let rates = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s].map(|key| Flow::key(index, key).path);
+    let mut flow = Flow::default();
+    for assignment in &entry.assignments {
+        if assignment.is_setting && rates.contains(&assignment.key.as_str()) {
+            // A setting replaces the rate in either form.
+            scenario.draws.retain(|path, _| !rates.contains(path));
+        }
+        assign(LIST.field_name(assignment), &assignment.value, index, &mut flow, scenario)
+            .map_err(|error| reader.error(assignment, error.offset, error.message))?;
+    }
+    let rate_count = rates.iter().filter(|path| scenario.draws.contains_key(*path)).count();
+    let checked = if flow.from.is_empty() || flow.to.is_empty() {
+        Err("a flow needs `from` and `to`".to_owned())
+    } else if rate_count != 1 {
+        Err("a flow needs either `rate_per_s` or `sender_rate_per_s`".to_owned())
+    } else {
+        flow.check(scenario)
+    };
+    checked.map(|()| flow).map_err(|message| ScenarioError { location: entry.location.clone(), message })
+}
+
+fn assign(
+    field: &str,
+    value: &Value<'_>,
+    index: usize,
+    flow: &mut Flow,
+    scenario: &mut Scenario,
+) -> ValueResult<()> {
+    let numbers = FLOW_KEYS.map(|key| key.path.trim_start_matches("traffic."));
+    match field {
+        "from" => flow.from = node_names(value)?,
+        "to" => flow.to = node_names(value)?,
+        "class" if scenario.protection.id() == "streams" => {
+            flow.class = Some(keyword(value, &Class::ALL.map(|class| (class.id(), class)))?);
+        }
+        "class" => {
+            return invalid(value, format!("{} has no classes; leave it out", scenario.protection.id()));
+        }
+        _ if let Some(position) = numbers.iter().position(|name| *name == field) => {
+            let key = Flow::key(index, FLOW_KEYS[position]);
+            scenario.draws.insert(key.path, distribution(value, key)?);
+        }
+        _ => {
+            let fields = [&["from", "to", "class"][..], &numbers].concat();
+            let near = suggestion(nearest(field, fields.iter().copied()));
+            return invalid(value, format!("no such field; a flow has {}{near}", fields.join(", ")));
+        }
+    }
+    Ok(())
+}
+
+fn node_names(value: &Value<'_>) -> ValueResult<Vec<NodeName>> {
+    let name = |value: &Value<'_>| {
+        let text = text_of(value);
+        let message = format!("expected {}, found {text}", NodeName::FIXED_SYNTAX);
+        NodeName::parse_fixed(&text).ok_or(ValueError { offset: value.span().start, message })
+    };
+    match value.get_ref() {
+        DeValue::Array(items) => items.iter().map(name).collect(),
+        _ => Ok(vec![name(value)?]),
+    }
+}

@@ -1,0 +1,78 @@
+//! The sentence with which a search of `traffic.scale` ends.
+
+use super::Analysis;
+use crate::requirements::column::Unit;
+use crate::requirements::metrics::is_named;
+use crate::sizing::bottleneck::fails_by_losses;
+use crate::sizing::confirmation::has_flat_traffic;
+use crate::sizing::experiment::assignments;
+use crate::sizing::search::Boundary;
+use crate::sizing::trials::Trial;
+use groundhog_sim::internal::metrics::ClassLoad;
+use groundhog_sim::internal::plan::keys::TRAFFIC;
+
+impl Analysis<'_> {
+    /// States the highest load, the messages that give way beyond it, and the change that helps most.
+    pub(super) fn saturation(&self, Boundary { good, bad }: Boundary) -> Option<String> {
+        let failing = self.search.failing_trial(bad);
+        if self.experiment.varied.path() != TRAFFIC.scale.path
+            || good > bad
+            || !has_flat_traffic(&failing.scenario)
+        {
+            return None;
+        }
+        let subject = match &self.search.by_settings[..] {
+            [] => "The network".to_owned(),
+            settings => format!("With {}, the network", assignments(settings)),
+        };
+        let rate = Unit::PerSecond.format(self.search.passing_trial(good).metrics.offered_per_s);
+        let missed =
+            self.missed_requirements(failing).map(|index| self.checks[index].requirement.text.as_str());
+        let missed = Vec::from_iter(missed).join(" and ");
+        let limit = if failing.metrics.is_overloaded || missed.is_empty() {
+            "saturates".to_owned()
+        } else {
+            format!("misses {missed}")
+        };
+        let weakest = self.weakest(failing).unwrap_or_default();
+        let refusing_limit = failing.metrics.binding_limit(failing.scenario.protection.all_limits());
+        let remedy =
+            match (refusing_limit.filter(|_| fails_by_losses(failing, self.checks)), failing.best_change()) {
+                (Some(limit), _) => format!("the limit to raise is {}", limit.names()),
+                (None, Some((_, change))) => format!("{change} helps most"),
+                (None, None) => "no single change of the machines or links helps".to_owned(),
+            };
+        Some(format!(
+            "{subject} {limit} above {} times its load, at {rate}: {weakest}{remedy}.",
+            self.readable(good)
+        ))
+    }
+
+    /// The indices of the checks that a trial has not met.
+    fn missed_requirements(&self, trial: &Trial) -> impl Iterator<Item = usize> {
+        trial
+            .assessments
+            .iter()
+            .enumerate()
+            .filter(|(_, assessment)| !assessment.holds)
+            .map(|(index, _)| index)
+    }
+
+    /// A clause that names the class and the node with the most losses, or else with the highest mean latency.
+    fn weakest(&self, trial: &Trial) -> Option<String> {
+        let is_overloaded = trial.metrics.is_overloaded;
+        let scopes =
+            self.missed_requirements(trial).map(|index| &self.checks[index].requirement.metric.scoped);
+        let missed_class =
+            scopes.flatten().find_map(|metric| metric.scope.class.as_ref()).filter(|_| !is_overloaded);
+        let is_losing = fails_by_losses(trial, self.checks);
+        let harm = |load: &ClassLoad| {
+            if is_losing { load.undelivered } else { load.latency_us / load.delivered.max(1) }
+        };
+        let loads = trial.metrics.by_node.messages.iter();
+        let candidates =
+            loads.filter(|((_, class), _)| missed_class.is_none_or(|missed| is_named(class, missed)));
+        let ((end, class), _) = candidates.max_by_key(|(_, load)| harm(load))?;
+        Some(format!("the {class} messages {end} give way first, and "))
+    }
+}
