@@ -51,7 +51,7 @@ SIZING_QUESTIONS = {
         (
             "steady-registry --set traffic.rate_per_s=1000 --set traffic.senders=200 --set registry.valid_for_s=2m"
             " --set traffic.warmup_ms=125s --set traffic.duration_ms=20s --set load.bursts=1 --set load.messages=20000"
-            " --set load.every_us=100 --set registry.certificate_messages=1000000"
+            " --set load.every_us=100 --set traffic.arrivals=constant --set registry.certificate_messages=1000000"
         ),
         "--vary registry.max_entries=100k..200k --require refused==0",
         "registry.max_entries=141000",

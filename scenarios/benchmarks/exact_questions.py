@@ -62,7 +62,7 @@ def rare_bursts() -> Question:
     scenario = settings(
         "traffic.rate_per_s=1 traffic.warmup_ms=0 traffic.duration_ms=10s time.settle_ms=1s links.latency_us=1ms"
         " load.bursts=1 load.period_ms=10s load.arrivals=poisson load.messages=20 load.every_us=1"
-        " receipts.introductions_per_s=1000 receipts.introduction_burst=1000"
+        " receipts.introductions_per_s=1000 receipts.introduction_burst=1000 traffic.arrivals=constant"
     )
     search = "--vary receipts.waits=8..24 --require refused<=19.9%"
     return Question("rare bursts", f"steady-receipts {scenario} {search}", 15, higher_is_safer=True)

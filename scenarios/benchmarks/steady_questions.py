@@ -85,6 +85,7 @@ def random_load(dice: random.Random, scenario: str) -> Settings:
         settings["registry.tries"] = dice.choice([1, 3])
     elif scenario == "steady-receipts":
         settings["receipts.ordinary_per_mille"] = dice.choice([0, 500, 1_000])
+    settings["traffic.arrivals"] = "constant"
     if scenario in ("steady-guard", "steady-streams"):
         settings["machines.flush_us"] = dice.choice([300, 5_000, 20_000])
     return settings

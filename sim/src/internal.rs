@@ -155,6 +155,10 @@ pub mod plan {
         pub use crate::plan::series::{Series, fit_given_durations, fitted_duration_us, is_fault_key};
     }
 
+    pub mod stalls {
+        pub use crate::plan::stalls::{MAX_STALLS, MIN_GAP_US, Stalls};
+    }
+
     pub mod swarm {
         pub use crate::plan::swarm::{Level, Levels, PerKind};
     }
@@ -166,7 +170,9 @@ pub mod plan {
         };
 
         pub mod log {
-            pub use crate::plan::traffic::log::{Log, MAX_SENDERS, Resolution, Row, SENDING_NODES, scaled};
+            pub use crate::plan::traffic::log::{
+                Log, MAX_SENDERS, Resolution, Row, SENDING_NODES, scaled, sender_nodes,
+            };
         }
     }
 }
@@ -283,7 +289,7 @@ pub mod world {
     }
 
     pub mod disk {
-        pub use crate::world::disk::{Disk, DiskConfig, RecordContent, SECTOR_BYTES};
+        pub use crate::world::disk::{Disk, DiskConfig, RecordContent, SECTOR_BYTES, file_space_bytes};
     }
 
     pub mod network {

@@ -56,6 +56,7 @@ fn memory_does_not_grow_with_the_number_of_runs() {
             script: Default::default(),
             flows: Vec::new(),
             records_roles: false,
+            stalls: Default::default(),
             log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),

@@ -190,7 +190,7 @@ mod tests {
 
     /// The plan of 4,000 messages to a registry. It needs 200 entries if `registry.valid_for_s` is 0.
     fn plan(settings: &str, bugs: &[&str]) -> Plan {
-        let load = "traffic.rate_per_s=200 traffic.warmup_ms=0 traffic.duration_ms=20s time.settle_ms=100";
+        let load = "traffic.arrivals=constant traffic.rate_per_s=200 traffic.warmup_ms=0 traffic.duration_ms=20s time.settle_ms=100";
         let settings = load.split(' ').chain(settings.split(' '));
         let settings = Vec::from_iter(settings.map(|setting| parse_setting(setting).unwrap()));
         let bugs = Vec::from_iter(bugs.iter().map(|bug| parse_bug(bug).unwrap()));

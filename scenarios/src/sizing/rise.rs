@@ -101,7 +101,12 @@ fn share_of_filling(
 ) -> Option<Rise> {
     let times = |factor: f64| Rise { level: factor, per_s: factor * filling.per_s, ..filling };
     let table = sender_table(limits)?;
-    let entries = times(table.measured as f64);
+    // The gauge of a table that cannot be lifted far enough misses the senders that it has refused.
+    let senders = scaled(scenario, scenario.log.as_ref()?.senders?);
+    let entries =
+        times(
+            if table.measured < table.highest { table.measured } else { table.measured.max(senders) } as f64
+        );
     // Streams stay charged to a slot after their connection has closed.
     let connections = || match max_value(scenario, "traffic.relays") {
         0 => find(limits, SLOTS)?.present.map(|slots| slots as f64),

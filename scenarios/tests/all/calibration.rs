@@ -169,9 +169,19 @@ fn a_predicted_latency_includes_the_wait_for_a_lane() {
 fn an_answer_that_the_disk_limits_names_its_profile_once() {
     let folder = tempfile::tempdir().unwrap();
     let line = "size steady-guard --profile nfs --vary traffic.rate_per_s=10,400 --by traffic.senders=2,4 --long-run 0 \
-                --require disk-utilisation<=50% --set traffic.duration_ms=1s --set crypto=keyed-hash --out out";
+                --require disk-utilisation<=50% --set traffic.arrivals=constant --set traffic.duration_ms=1s --set crypto=keyed-hash --out out";
     let text = single_spaced(&stdout(&run_expecting(folder.path(), line, exit::SUCCESS)));
     assert_eq!(text.matches("holds for the profile nfs").count(), 1, "{text}");
     let report = fs::read_to_string(folder.path().join("out/report.html")).unwrap();
     assert!(report.contains("<dd>the profile nfs</dd>") && report.contains("<th>seeds</th>"));
+}
+
+#[test]
+fn the_stalls_of_a_profile_delay_every_message_that_meets_one() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("p.toml"), "format = 1\n[machines]\nstalls_us = [['900ms', '100ms']]\n").unwrap();
+    let run = "run steady-guard --profile p.toml --set traffic.duration_ms=3s";
+    run_expecting(folder.path(), &format!("{run} --require p50<5ms --require p95>30ms --require max<250ms"), exit::SUCCESS);
+    run_expecting(folder.path(), &format!("{run} --set machines.stalls_us=[] --require max<10ms"), exit::SUCCESS);
+    run_expecting(folder.path(), &format!("{run} --set machines.stalls_us=[[1,2]]"), exit::ERROR);
 }

@@ -7,7 +7,8 @@ const BASE: &str = "format = 1\nname = 's'\nnodes = 3\ncrypto = 'keyed-hash'\n\
                     links = { hubs = 1, spokes = 1, chords = 0, ordered_per_mille = 1000 }\n\
                     load = { bursts = 0, after_quiesce_bursts = 0 }\n";
 
-const TRAFFIC: &str = "traffic.rate_per_s=40 traffic.senders=3 traffic.duration_ms=1000";
+const TRAFFIC: &str =
+    "traffic.arrivals=constant traffic.rate_per_s=40 traffic.senders=3 traffic.duration_ms=1000";
 
 const MUCH_MAIL: &str = "script = [{ do = 'process-crash', at_us = '1s', node = 0, down_us = '3s' },\n\
                          { do = 'send', at_us = '2s', node = 1, to = 0, count = 70 }]";

@@ -107,7 +107,7 @@ fn scripts_and_scopes_name_hubs_and_spokes() {
 fn the_summary_has_a_row_for_each_class_and_each_hub() {
     let output = run(FLOWS, "run net.toml --set traffic.arrivals=constant");
     let printed = single_spaced(&stdout(&output));
-    for row in ["control 80 ", "storage 48 ", "hub-0 10.0/s 0/s 0 ", "hub-1 10.0/s 12.0/s 0 "] {
+    for row in ["control 80 ", "storage 48 ", "hub-0 10/s 0/s 0 ", "hub-1 10/s 12/s 0 "] {
         assert!(printed.contains(row), "{row}: {printed}");
     }
 }

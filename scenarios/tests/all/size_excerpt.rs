@@ -2,11 +2,13 @@
 
 use crate::common::exit::SUCCESS;
 use crate::common::folder::Folder;
+use crate::common::{groundhog_in, stdout_json};
 use crate::size_advice::{LOG, log};
 use crate::size_limits::limit;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
+use std::ops::Range;
 
 /// The fewest of which an excerpt is taken.
 const MESSAGES: usize = 50_000;
@@ -58,11 +60,107 @@ fn assert_advice_holds(seed: u64) {
     let folder = generated_log(seed);
     let table = size(&folder, scenario);
     assert!(table["excerpt"].is_object(), "seed {seed}: {table}");
-    assert!(table["present_undelivered_percent"].as_f64() > Some(0.0), "seed {seed}: {table}");
+    assert!(
+        table["answer"].as_str().unwrap().contains("the present limits lose messages"),
+        "seed {seed}: {table}"
+    );
+    assert!(table["present_undelivered_percent"].is_null(), "seed {seed}: {table}");
     let settings = table["settings"].as_array().unwrap().iter();
     let advice = String::from_iter(settings.map(|setting| format!(" --set {}", setting.as_str().unwrap())));
     println!("seed {seed}: {} messages give{advice}", table["excerpt"]["messages"]);
     folder.run(&format!("run {scenario} {LOG}{advice} --seed {seed} --require undelivered==0"), SUCCESS);
+}
+
+/// Small messages all day, busiest in the afternoon, and three uploads of large ones at random times.
+fn log_with_uploads(random: &mut ChaCha8Rng) -> Folder {
+    let mut rows = Vec::new();
+    for index in 0..MESSAGES {
+        let hours = if index % 3 == 0 { 12..16 } else { 0..24 };
+        let ms = random.random_range(hours.start * HOUR_MS..hours.end * HOUR_MS);
+        rows.push((ms, random.random_range(0..30), random.random_range(80..400)));
+    }
+    for _ in 0..3 {
+        let start_ms = random.random_range(0..23 * HOUR_MS);
+        let interval_ms = [10, 250, 1_000][random.random_range(0..3)];
+        let sender = random.random_range(0..30);
+        let bytes = random.random_range(10_000..60_000);
+        rows.extend(
+            (0..random.random_range(30..600)).map(|index| (start_ms + index * interval_ms, sender, bytes)),
+        );
+    }
+    let rows = rows.iter().map(|(ms, sender, bytes)| format!("{ms},s{sender},{bytes}\n"));
+    Folder::with("log.csv", format!("time_ms,sender,bytes\n{}", String::from_iter(rows)))
+}
+
+/// Sizes a log with uploads for a slow machine, and plays all of it with the advice and with each alternative.
+fn assert_advice_holds_on_a_slow_machine(seed: u64) {
+    let scenario = [
+        "steady-guard",
+        "steady-registry --set registry.valid_for_s=60",
+        "steady-receipts",
+        "steady-streams --set config.quota_bytes_per_s=100000 --set config.quota_byte_burst=1000000",
+    ][seed as usize % 4];
+    let slowness = [
+        "links.bandwidth_bytes_per_s=40kB",
+        "links.bandwidth_bytes_per_s=20MB",
+        "machines.flush_us=20ms",
+        "machines.handler_ns=30ms",
+        "machines.hash_kib_ns=500us",
+    ][seed as usize % 5];
+    let options = format!("{scenario} --set {slowness}");
+    let folder = log_with_uploads(&mut ChaCha8Rng::seed_from_u64(seed));
+    let line = format!("size {options} {LOG} --json --jobs 1");
+    let table = stdout_json(&groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace())));
+    let alternatives = table["alternatives"].as_array().unwrap().iter().map(|other| &other["settings"]);
+    println!("seed {seed}: {}, excerpt of {}", table["verdict"], table["excerpt"]["messages"]);
+    // A load that no limit can carry gets no advice.
+    for settings in alternatives.chain([&table["settings"]]).filter_map(Value::as_array) {
+        let advice =
+            String::from_iter(settings.iter().map(|setting| format!(" --set {}", setting.as_str().unwrap())));
+        if table["verdict"] == "PASSED" {
+            folder
+                .run(&format!("run {options} {LOG}{advice} --seed {seed} --require undelivered==0"), SUCCESS);
+        }
+    }
+}
+
+#[test]
+#[ignore = "exhaustive: sizes and runs 40 logs of 50,000 messages"]
+fn exhaustive_the_advice_holds_for_40_logs_with_uploads() {
+    (0..40).for_each(assert_advice_holds_on_a_slow_machine);
+}
+
+/// A message every second, of which those in one quiet period have `bytes`.
+fn log_with_large_period(seconds: Range<usize>, bytes: u32) -> Folder {
+    let row = |second| format!("{second}001,u1,{}\n", if seconds.contains(&second) { bytes } else { 100 });
+    Folder::with("log.csv", format!("time_ms,sender,size\n{}", String::from_iter((0..MESSAGES).map(row))))
+}
+
+#[test]
+fn an_excerpt_has_the_period_with_the_most_bytes_and_names_the_command_that_confirms_it() {
+    let options = "steady-registry --set links.bandwidth_bytes_per_s=200kB --set registry.valid_for_s=60";
+    let table = size(&log_with_large_period(30_000..30_010, 60_000), options);
+    assert!(table["max_ns"].as_u64() > Some(300_000_000), "{table}");
+    assert!(table["whole_log"].as_str().unwrap().ends_with("--require undelivered==0"), "{table}");
+}
+
+#[test]
+fn a_log_that_overloads_a_link_with_large_messages_is_played_whole() {
+    let options = "steady-registry --set links.bandwidth_bytes_per_s=40kB --set registry.valid_for_s=60";
+    let table = size(&log_with_large_period(30_000..30_200, 60_000), options);
+    assert!(
+        table["excerpt"].is_null() && table["present_undelivered_percent"].as_f64() > Some(0.0),
+        "{table}"
+    );
+}
+
+#[test]
+fn the_disk_for_full_tables_holds_them() {
+    let guard = "steady-guard --set guard.max_peers=300 --set guard.max_dormant_peers=1";
+    let table = size(&log(200, 5_000, 5), guard);
+    let disk = &limit(&table, "machines.disk_capacity_bytes")["recommended"];
+    let run = format!("run {guard} {LOG} --set machines.disk_capacity_bytes={disk} --require undelivered==0");
+    log(299, 1_000, 299).run(&run, SUCCESS);
 }
 
 #[test]

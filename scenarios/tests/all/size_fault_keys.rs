@@ -5,7 +5,7 @@ use groundhog_sim::internal::plan::series::is_fault_key;
 use groundhog_sim::protections::built_in;
 
 /// Shorter than most of the faults below, so that they have to lengthen it.
-const LOAD: &str = "traffic.rate_per_s=10 traffic.senders=2 traffic.warmup_ms=0 traffic.duration_ms=1s";
+const LOAD: &str = "traffic.arrivals=constant traffic.rate_per_s=10 traffic.senders=2 traffic.warmup_ms=0 traffic.duration_ms=1s";
 
 /// Each line has a protection, a key with its values, the settings that enable the fault, and one of these:
 ///

@@ -4,8 +4,8 @@
 use crate::common::{exit, groundhog, single_spaced, stderr, stdout, stdout_json};
 use serde_json::Value;
 
-/// Ten messages a second from two senders, for six seconds.
-const LOAD: &str = "traffic.rate_per_s=10 traffic.senders=2 traffic.warmup_ms=0 traffic.duration_ms=6s";
+/// Ten evenly spaced messages a second from two senders, for six seconds.
+const LOAD: &str = "traffic.arrivals=constant traffic.rate_per_s=10 traffic.senders=2 traffic.warmup_ms=0 traffic.duration_ms=6s";
 
 /// Runs `command` with the settings of [`LOAD`] and the whitespace-separated `settings`, and asserts its exit
 /// code.

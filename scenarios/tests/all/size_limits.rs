@@ -4,8 +4,7 @@ use crate::common::exit::{ERROR, METRIC_MISSED, SUCCESS};
 use crate::common::folder::Folder;
 use serde_json::{Value, json};
 
-const REGISTRY: &str =
-    "traffic = { rate_per_s = 10, duration_ms = 4000 }\nregistry = { valid_for_s = 2, tries = 1 }";
+const REGISTRY: &str = "traffic = { arrivals = 'constant', rate_per_s = 10, duration_ms = 4000 }\nregistry = { valid_for_s = 2, tries = 1 }";
 
 pub fn limit<'r>(result: &'r Value, key: &str) -> &'r Value {
     result["limits"].as_array().unwrap().iter().find(|limit| limit["key"] == key).expect(key)
@@ -47,7 +46,7 @@ fn a_peak_is_measured_beyond_its_limit_and_every_format_has_it() {
 fn short_limits_are_raised_together_and_no_defence_is_lowered() {
     let folder = scenario(
         "streams",
-        "traffic = { sender_rate_per_s = 8, senders = 3, duration_ms = 4000 }\nmachines.disk_capacity_bytes = '1MiB'\n\
+        "traffic = { arrivals = 'constant', sender_rate_per_s = 8, senders = 3, duration_ms = 4000 }\nmachines.disk_capacity_bytes = '1MiB'\n\
          config = { quota_messages_per_s = 2, stream_capacity = 2, quota_records = 1 }",
     );
     let result = folder.json("size s.toml --long-run 0 --json");
@@ -70,7 +69,7 @@ fn short_limits_are_raised_together_and_no_defence_is_lowered() {
 fn a_numbered_attacker_is_never_the_receiver_and_its_flood_is_given_no_room() {
     let folder = scenario(
         "streams",
-        "traffic = { sender_rate_per_s = 20, senders = 3, relays = 1, start_ms = 2000, duration_ms = 2000 }\n\
+        "traffic = { arrivals = 'constant', sender_rate_per_s = 20, senders = 3, relays = 1, start_ms = 2000, duration_ms = 2000 }\n\
          config = { slot_floor = 2, slot_pool = 5, quota_messages_per_s = 0 }\n\
          script = [{ do = 'flood', at_us = '1s', node = 1, to = 'receiver', count = 20 }]",
     );
@@ -86,15 +85,20 @@ fn a_numbered_attacker_is_never_the_receiver_and_its_flood_is_given_no_room() {
 
 #[test]
 fn group_commit_is_not_a_full_limit() {
-    let folder =
-        scenario("streams", "traffic = { rate_per_s = 5000, senders = 4, warmup_ms = 30, duration_ms = 10 }");
+    let folder = scenario(
+        "streams",
+        "traffic = { arrivals = 'constant', rate_per_s = 5000, senders = 4, warmup_ms = 30, duration_ms = 10 }",
+    );
     let text = folder.assert_prints("run s.toml --seed 0 --require busiest-store==2", SUCCESS, "PASSED");
     assert!(!text.contains("busiest-store 2/2"), "{text}");
 }
 
 #[test]
 fn a_full_disk_refuses() {
-    let folder = scenario("streams", "traffic = { rate_per_s = 10, senders = 10, duration_ms = 2000 }");
+    let folder = scenario(
+        "streams",
+        "traffic = { arrivals = 'constant', rate_per_s = 10, senders = 10, duration_ms = 2000 }",
+    );
     let full = "--set machines.block_bytes=4096 --set machines.disk_capacity_bytes=16KiB";
     folder.assert_prints(
         &format!("run s.toml --seed 0 {full} --require refused<=0.1%"),

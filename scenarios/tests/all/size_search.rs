@@ -14,7 +14,7 @@ protection = "registry"
 nodes = 2
 crypto = "keyed-hash"
 question = { vary = "registry.max_entries=1..200", require = "refused==0", long_run = 500 }
-traffic = { rate_per_s = 10, duration_ms = 6000 }
+traffic = { arrivals = "constant", rate_per_s = 10, duration_ms = 6000 }
 registry = { valid_for_s = 2, tries = 1 }
 links = { hubs = 1, spokes = 1, chords = 0 }
 load = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }

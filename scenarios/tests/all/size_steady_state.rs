@@ -4,10 +4,12 @@ use crate::common::{exit, groundhog, single_spaced, stderr, stdout, stdout_json}
 use serde_json::Value;
 use std::process::Output;
 
-/// Runs `command` with each of the whitespace-separated `settings`, and asserts its exit code.
+/// Runs `command` with each of the whitespace-separated `settings`, and asserts its exit code. Arrivals are even by
+/// default, so that the expected answers are exact.
 #[track_caller]
 fn run(command: &str, settings: &str, code: i32) -> Output {
-    let settings = settings.split_whitespace().flat_map(|setting| ["--set", setting]);
+    let settings = ["traffic.arrivals=constant"].into_iter().chain(settings.split_whitespace());
+    let settings = settings.flat_map(|setting| ["--set", setting]);
     let output = groundhog(&Vec::from_iter(command.split_whitespace().chain(settings)));
     assert_eq!(output.status.code(), Some(code), "{command}: {}{}", stdout(&output), stderr(&output));
     output

@@ -7,10 +7,11 @@ use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout, stdout_js
 use serde_json::{Value, json};
 use std::process::Output;
 
-/// Runs `command` with whitespace-separated `settings`.
+/// Runs `command` with whitespace-separated `settings`. Arrivals are even by default, so that counts are exact.
 fn run_with_settings(command: &str, settings: &str) -> Output {
     let folder = tempfile::tempdir().expect("a folder");
-    let settings = settings.split_whitespace().flat_map(|setting| ["--set", setting]);
+    let settings = ["traffic.arrivals=constant"].into_iter().chain(settings.split_whitespace());
+    let settings = settings.flat_map(|setting| ["--set", setting]);
     groundhog_in(folder.path(), &command.split(' ').chain(settings).collect::<Vec<_>>())
 }
 

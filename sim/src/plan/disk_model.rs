@@ -5,6 +5,7 @@
 //! omits the model.
 
 use super::check::{MAX_WAIT_NS, ensure, ensure_in_range};
+use super::stalls::Stalls;
 use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -59,6 +60,8 @@ pub struct DiskModel {
     /// The unit in which space is allocated to a file, if not one sector.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) block_bytes: Option<NonZeroU32>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) stalls: Stalls,
 }
 
 /// When the pages of a failed flush leave the page cache.
@@ -97,6 +100,7 @@ impl DiskModel {
         ensure_in_range("disk model, second_error_per_mille", self.second_error_per_mille.into(), 0, 1_000)?;
         let flush_data_per_mille = self.flush_data_per_mille.map_or(0, NonZeroU32::get);
         ensure_in_range("disk model, flush_data_per_mille", flush_data_per_mille.into(), 0, 1_000)?;
+        self.stalls.check()?;
         self.flush.check("flush", latency.flush_ns)?;
         self.flush_directory.check("flush_directory", latency.flush_directory_ns)
     }

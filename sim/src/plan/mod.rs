@@ -33,6 +33,7 @@ pub(crate) mod scenario;
 #[expect(missing_docs, reason = "it is internal")]
 pub(crate) mod script;
 pub(crate) mod series;
+pub(crate) mod stalls;
 mod stored_crashes;
 pub(crate) mod swarm;
 mod text;

@@ -9,6 +9,7 @@ use super::dice::{Dice, Draw};
 use super::keys::program::{ATTACKS, LOAD};
 use super::keys::properties::{DurationPart, ExecSupport, Subject, Topology};
 use super::script::Script;
+use super::stalls::Stalls;
 use super::traffic::Flow;
 use super::traffic::log::Log;
 use super::{Crypto, DiskProfile, Notation};
@@ -187,6 +188,8 @@ pub struct Scenario {
     pub flows: Vec<Flow>,
     /// Whether its plans mark their hubs and spokes.
     pub records_roles: bool,
+    /// The value of `machines.stalls_us`.
+    pub stalls: Stalls,
     /// The log that is its load.
     pub log: Option<Arc<Log>>,
     /// When several scenarios are run together, how many of 1,000 seeds this one gets.
@@ -213,6 +216,7 @@ impl Scenario {
             script: Script::default(),
             flows: Vec::new(),
             records_roles: false,
+            stalls: Default::default(),
             log: None,
             seeds_per_thousand: 1_000,
             deviations: BTreeMap::new(),

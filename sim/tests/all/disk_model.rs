@@ -69,6 +69,7 @@ fn plan_for(program: impl Program, settings: Settings<'_>) -> Plan {
         script: Default::default(),
         flows: Vec::new(),
         records_roles: false,
+        stalls: Default::default(),
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),

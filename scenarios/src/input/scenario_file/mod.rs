@@ -216,6 +216,7 @@ fn read_top_level(
         script: Default::default(),
         flows: Vec::new(),
         records_roles: false,
+        stalls: Default::default(),
         log: None,
         name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),

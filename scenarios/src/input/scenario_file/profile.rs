@@ -1,11 +1,14 @@
 //! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
 
-use super::reader::Reader;
-use super::values::{distribution, integer_in, string};
+use super::reader::{Reader, Value, ValueResult};
+use super::values::{distribution, integer_in, invalid, quantity, string};
 use super::{FORMAT, ScenarioError, Setting};
 use crate::words::spelling::nearest;
 use groundhog_reports::internal::input;
-use groundhog_sim::internal::plan::keys::MachineKeys;
+use groundhog_sim::internal::plan::Notation;
+use groundhog_sim::internal::plan::keys::{MACHINES, MachineKeys};
+use groundhog_sim::internal::plan::stalls::{MAX_STALLS, MIN_GAP_US, Stalls};
+use groundhog_sim::internal::quantity::Unit;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
 
@@ -39,6 +42,7 @@ pub(super) fn apply(
     settings: &[Setting],
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
+    scenario.stalls = reader.read(MACHINES.stalls_us.path, read_stalls)?.unwrap_or_default();
     let Some(name) = reader.read(KEY, string)? else { return Ok(()) };
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let from_command_line = is_set(KEY);
@@ -52,11 +56,11 @@ pub(super) fn apply(
     };
     let in_machines = |key: &&Key| key.path.split('.').next() == Some(MachineKeys::SECTION.name);
     let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
-    for (key, draw) in parse(&name, &text, &keys)? {
-        let is_overridden = if from_command_line { is_set(key) } else { scenario.draws.contains_key(key) };
-        if !is_overridden {
-            scenario.draws.insert(key, draw);
-        }
+    let is_overridden = |key: &str| if from_command_line { is_set(key) } else { reader.has(key) };
+    let Profile { draws, stalls } = parse(&name, &text, &keys)?;
+    scenario.draws.extend(draws.into_iter().filter(|(key, _)| !is_overridden(key)));
+    if let Some(stalls) = stalls.filter(|_| !is_overridden(MACHINES.stalls_us.path)) {
+        scenario.stalls = stalls;
     }
     Ok(())
 }
@@ -86,21 +90,48 @@ fn load(name: &str, path: &Path) -> Result<String, String> {
     ))
 }
 
-/// Reads the values that a profile gives to `keys`, by key path.
-fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Draw)>, ScenarioError> {
+struct Profile {
+    /// By key path.
+    draws: Vec<(&'static str, Draw)>,
+    stalls: Option<Stalls>,
+}
+
+/// Reads the values that a profile gives to `keys`.
+fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Profile, ScenarioError> {
     let known = keys.iter().map(|key| key.path).chain(["format"]);
     let reader = Reader::new(name, text, known.collect())?;
     reader.required("format", integer_in(FORMAT..=FORMAT))?;
     reader.reject_unknown_keys()?;
     let mut distributions = Vec::new();
-    for key in keys {
+    for key in keys.iter().filter(|key| key.notation != Notation::Text) {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
             distributions.push((key.path, draw));
         }
     }
-    if distributions.is_empty() {
+    let stalls = reader.read(MACHINES.stalls_us.path, read_stalls)?;
+    if distributions.is_empty() && stalls.is_none() {
         let message = "a profile must set at least one key in [machines]".to_owned();
         return Err(ScenarioError { location: name.to_owned(), message });
     }
-    Ok(distributions)
+    Ok(Profile { draws: distributions, stalls })
+}
+
+fn read_stalls(value: &Value<'_>) -> ValueResult<Stalls> {
+    const MAX_US: i64 = 60_000_000;
+    let expected =
+        || format!("expected a list of up to {MAX_STALLS} pairs, such as [[250000, 8000], [40000, 3000]]");
+    let Some(pairs) = value.get_ref().as_array().filter(|pairs| pairs.len() <= MAX_STALLS) else {
+        return invalid(value, expected());
+    };
+    let read_pair = |pair: &Value<'_>| {
+        let Some([gap, length]) = pair.get_ref().as_array().map(|times| &times[..]) else {
+            return invalid(pair, expected());
+        };
+        let unit = Unit::of(MACHINES.stalls_us.path);
+        Ok([
+            quantity(MIN_GAP_US as i64..=MAX_US, unit)(gap)? as u64,
+            quantity(0..=MAX_US, unit)(length)? as u64,
+        ])
+    };
+    Ok(Stalls::of_gaps_and_lengths(&pairs.iter().map(read_pair).collect::<ValueResult<Vec<_>>>()?))
 }

@@ -83,7 +83,7 @@ pub struct Question {
     /// Messages in the long run that proves the answer, up to 1000000; 0 skips it [default: 50000, or 2000 for an external program]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=MAX_LONG_RUN))]
     pub long_run: Option<u32>,
-    /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1]
+    /// Bisect until the answer is known to this many percent; 0 for the exact value [default: 1, or 10 for traffic.scale without a requirement]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=MAX_PRECISION))]
     pub precision: Option<u8>,
 }

@@ -13,6 +13,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskPath, OpenOptions};
 use groundhog_engine::store::CONCURRENT_FILES;
+use std::time::Duration;
 
 type Result<T> = std::result::Result<T, DiskError>;
 
@@ -62,6 +63,8 @@ pub(super) struct DiskSamples {
     /// A durable write, if a few start together on an idle disk.
     pub burst_ns: Vec<u64>,
     pub batches: Vec<BatchTimes>,
+    /// The results of [`DiskMeasurement::overwrite_for`] under load, in order. A round does not measure it.
+    pub loaded_ns: Vec<u64>,
 }
 
 impl DiskSamples {
@@ -164,6 +167,22 @@ impl DiskMeasurement {
             self.commit(&records).await?;
         }
         Ok((self.now_ns() - started) / (u64::from(batches) * records.len() as u64))
+    }
+
+    /// The time of each of the durable overwrites that it makes one after another for `length`.
+    pub async fn overwrite_for(&mut self, length: Duration) -> Result<Vec<u64>> {
+        let path = self.new_paths(1).remove(0);
+        self.write_durably(&path).await?;
+        let file = self.host.open_with(&path, OpenOptions::new()).await?;
+        let until_ns = self.now_ns() + length.as_nanos() as u64;
+        let mut times_ns = Vec::new();
+        while self.now_ns() < until_ns {
+            let started = self.now_ns();
+            self.host.write_and_flush_data(file, 0, Bytes::from_static(&RECORD)).await?;
+            times_ns.push(self.now_ns() - started);
+        }
+        self.host.close(file);
+        Ok(times_ns)
     }
 
     /// Creates and renames files without flushing them, and returns the number of operations.

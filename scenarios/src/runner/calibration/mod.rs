@@ -4,13 +4,15 @@
 //! the profile.
 //!
 //! `measurement` times disk operations, `fit` derives the disk's keys from those times with the help of a
-//! `simulated` machine, and `cpu` times the processor's work. `spread` describes how much the rounds differ.
+//! `simulated` machine, and `cpu` times the processor's work. `stalls` finds the pauses of the disk, and
+//! `spread` describes how much the rounds differ.
 
 mod cpu;
 mod fit;
 mod measurement;
 mod simulated;
 mod spread;
+mod stalls;
 
 #[cfg(feature = "builtin")]
 pub use cpu::{thread_time_ns, verification_ns};
@@ -48,6 +50,9 @@ const ROUNDS_PER_ADMISSION_SAMPLE: u32 = 11;
 const ROUNDS_PER_REPLACE_SAMPLE: u32 = 4;
 const BATCHES_PER_REPLACE_SAMPLE: u32 = 8;
 
+/// How long each round watches for stalls.
+const STALL_WATCH_TIME: Duration = Duration::from_millis(150);
+
 /// Above this share of the processor for other work, the machine counts as busy.
 const MAX_OTHER_WORK_PERCENT: u64 = 15;
 
@@ -59,9 +64,10 @@ pub type AdmissionMeasurement = fn(&Path) -> Result<u64>;
 
 /// Values of keys in `[machines]`, and how much the measurements behind them varied.
 #[derive(Clone, Debug, Default, serde::Serialize)]
-#[serde(transparent)]
 pub struct MachineProfile {
+    #[serde(flatten)]
     values: BTreeMap<String, u64>,
+    stalls_us: Vec<[u64; 2]>,
     #[serde(skip)]
     spreads: Vec<Spread>,
 }
@@ -81,18 +87,21 @@ impl MachineProfile {
         self.set(key, ((ns + 500) / 1_000).max(1));
     }
 
+    /// The name and the TOML value of each key.
+    fn keys(&self) -> impl Iterator<Item = (&str, String)> {
+        let numbers = self.values.iter().map(|(key, value)| (key.as_str(), value.to_string()));
+        numbers.chain([("stalls_us", format!("{:?}", self.stalls_us))])
+    }
+
     /// The profile as settings of a scenario.
     pub fn settings(&self) -> Vec<Setting> {
-        self.values
-            .iter()
-            .map(|(key, value)| Setting { key: format!("machines.{key}"), value: value.to_string() })
-            .collect()
+        self.keys().map(|(key, value)| Setting { key: format!("machines.{key}"), value }).collect()
     }
 
     /// The profile as a file that starts with a one-line comment, and ends with the spreads as comments.
     pub fn to_toml(&self, comment: &str) -> String {
         let comment = comment.replace(char::is_control, " ");
-        let keys: String = self.values.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+        let keys: String = self.keys().map(|(key, value)| format!("{key} = {value}\n")).collect();
         let spreads = spread::to_comments(&self.spreads);
         format!("# {comment}\nformat = 1\n\n[machines]\n{keys}\n{spreads}")
     }
@@ -112,6 +121,7 @@ pub fn calibrate(
     let (samples, costs) = take_samples(directory, rounds, time_admission, stop)?;
     let mut profile = fit::disk_profile(&samples)?;
     profile.set("block_bytes", allocation_unit_bytes(directory)?);
+    profile.stalls_us = stalls::find(&samples.loaded_ns);
     costs.add_to(&mut profile);
     for (name, times_ns) in samples.by_round() {
         profile.add_spread(name, &times_ns);
@@ -153,6 +163,7 @@ fn take_samples(
                 return Result::Err("the calibration was interrupted".into());
             }
             measurement.round(&mut samples).await?;
+            samples.loaded_ns.extend(under_load(measurement.overwrite_for(STALL_WATCH_TIME)).await?);
             costs.sample_computation();
             if round % ROUNDS_PER_FILE_COST_SAMPLE == 0 {
                 costs.sample_files(&mut measurement).await?;
@@ -172,6 +183,20 @@ fn take_samples(
         Ok((samples, costs))
     });
     runtime.block_on(measuring)?
+}
+
+/// Runs a measurement while another thread keeps a core busy, as the checks of signatures would.
+async fn under_load<T>(measuring: impl Future<Output = T>) -> T {
+    let is_done = Arc::new(AtomicBool::new(false));
+    let watched = Arc::clone(&is_done);
+    tokio::task::spawn_blocking(move || {
+        while !watched.load(Ordering::Relaxed) {
+            std::hint::spin_loop();
+        }
+    });
+    let result = measuring.await;
+    is_done.store(true, Ordering::Relaxed);
+    result
 }
 
 /// The space that the file system in `directory` allocates to a file of one sector.

@@ -5,6 +5,7 @@ use crate::sizing::limit::{
     BACKLOG, DEFERRED, DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, INTRODUCTION_BURST, PEER_AGE, PEERS, POOL,
     SELF_SHARE, SLOTS, STORE_BUDGET, STREAMS, SizedLimit, find, find_mut, rounded_up,
 };
+use groundhog_sim::internal::world::disk::file_space_bytes;
 use groundhog_sim::plan::Scenario;
 
 /// The budget for the two tables of streams, for each stream of their capacity, as in production.
@@ -143,8 +144,11 @@ pub fn holds_full_tables(limits: &[SizedLimit], scenario: &Scenario) -> bool {
 pub fn fillable_bytes(limits: &[SizedLimit], column: Column, scenario: &Scenario) -> Option<u64> {
     let value = |path| column(find(limits, path)?);
     let block_bytes = max_value(scenario, "machines.block_bytes").unsigned_abs().max(1);
-    let other_bytes = OTHER_BLOCKS * block_bytes.max(STREAM_RECORD_BYTES);
-    let in_files = |records: u64, bytes: u64| records * (bytes.next_multiple_of(block_bytes) + NOTE_BYTES);
+    let other_bytes = OTHER_BLOCKS * file_space_bytes(STREAM_RECORD_BYTES, block_bytes);
+    let marker_bytes = file_space_bytes(0, block_bytes);
+    let in_files = |records: u64, bytes: u64| {
+        records * (file_space_bytes(bytes, block_bytes) + marker_bytes + NOTE_BYTES)
+    };
     if let Some(streams) = value(STREAMS) {
         return Some(in_files(2 * streams, STREAM_RECORD_BYTES) + other_bytes);
     }

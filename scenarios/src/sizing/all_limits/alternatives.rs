@@ -11,8 +11,6 @@ use groundhog_sim::internal::words::count;
 use groundhog_sim::protection::Usage;
 use serde::Serialize;
 
-const SECOND_US: u64 = 1_000_000;
-
 /// The fields are those of docs/summary.schema.json.
 #[derive(Serialize)]
 pub struct Alternative {
@@ -71,7 +69,7 @@ impl Study<'_> {
             if !load.is_log() || !burst.is_raised() {
                 continue;
             }
-            let rate = with_headroom(refill::rate(*tokens, &load, SECOND_US).ceil() as u64);
+            let rate = refill::alternative_rate(*tokens, &load);
             if Some(rate) < burst.recommended {
                 limits[index].recommended = limits[index].recommended.max(Some(rate));
                 limits[index + 1].recommended = burst.present.max(Some(rate));

@@ -20,6 +20,22 @@ pub struct Service {
     max_ns: Option<u64>,
 }
 
+/// Like [`service`], for the runs of an excerpt. Their shares and percentiles are not those of the log.
+pub fn service_of_excerpt(present: Option<&Runs>, recommended: &Runs) -> (Service, String) {
+    let losses =
+        |Runs { metrics, ending, .. }: &Runs| match (metrics.undelivered_share > 0.0, ending.overflow) {
+            (true, _) => "lose messages",
+            (false, Some(_)) => "will lose later messages",
+            (false, None) => "lose no message",
+        };
+    let mut text = " In the busiest parts of the log, ".to_owned();
+    text.extend(present.map(|runs| format!("the present limits {}, and ", losses(runs))));
+    text += &format!("the recommended values {}.", losses(recommended));
+    let max_ns = recommended.metrics.latency_of_delivered(100);
+    text.extend(max_ns.map(|ns| format!(" The slowest message there takes {}.", duration(ns))));
+    (Service { max_ns, ..Service::default() }, text)
+}
+
 /// The service of both sets of values, and its sentences, which each follow a space.
 pub fn service(present: Option<&Runs>, recommended: &Runs) -> (Service, String) {
     let mut text = String::new();

@@ -81,7 +81,8 @@ impl Study<'_> {
         let losing = losing.max_by_key(|limit| is_short(limit));
         if let Some(limit) = losing {
             let percent = measurement(100.0 * limit.losses(metrics));
-            causes.insert(0, format!("{} still loses {percent}% of the messages", limit.path));
+            let share = if self.excerpt.is_some() { String::new() } else { format!("{percent}% of the ") };
+            causes.insert(0, format!("{} still loses {share}messages", limit.path));
         }
         for check in self.checks.iter().filter(|check| !check.holds(metrics)) {
             causes.push(format!(

@@ -2,6 +2,7 @@
 
 use super::excerpt::{stream_count, stream_of};
 use crate::sizing::experiment::key_of;
+use crate::sizing::limit::with_headroom;
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::plan::traffic::log::Row;
@@ -16,6 +17,12 @@ pub fn cost(tokens: Tokens, load: &Load<'_>) -> impl Fn(Option<u16>) -> f64 + us
 pub fn share_of_introductions(load: &Load<'_>) -> f64 {
     let ordinary = key_of(load.scenario(), "receipts.ordinary_per_mille");
     1.0 - ordinary.map_or(0.0, |key| load.lowest(key)) / 1e3
+}
+
+/// The rate that needs no larger burst: that of a log's busiest second, with headroom.
+pub fn alternative_rate(tokens: Tokens, load: &Load<'_>) -> u64 {
+    const SECOND_US: u64 = 1_000_000;
+    with_headroom(rate(tokens, load, SECOND_US).ceil() as u64)
 }
 
 /// Tokens per second at the busiest bucket, in the busiest `window_us` of a log. Any longer window gives the mean.

@@ -14,6 +14,7 @@ use crate::sizing::assumptions;
 use crate::sizing::experiment::assignment;
 use crate::sizing::limit::{HEADROOM_PERCENT, PEERS, find, sender_table};
 use crate::sizing::output::{LABEL_WIDTH, Presentation};
+use crate::sizing::runs::run_command;
 use groundhog_reports::internal::sizing::TableReport;
 use groundhog_reports::internal::{csv, labelled, table, write_files};
 use groundhog_reports::{Exit, Failure, ReportError};
@@ -47,6 +48,8 @@ pub struct Report {
     assumes: Option<String>,
     confirmed: Option<String>,
     excerpt: Option<Excerpt>,
+    /// The command that confirms the advice from an excerpt.
+    whole_log: Option<String>,
     notes: Vec<String>,
     warnings: Vec<String>,
     repeat: String,
@@ -83,13 +86,11 @@ impl Report {
             report.answer =
                 headline::describe_limits(&report.limits, &study.scenario, study.excerpt.is_some());
             if let Some(runs) = &study.at_recommended {
-                let (service, text) = headline::service(study.at_present.as_ref(), runs);
+                let describe =
+                    if study.excerpt.is_some() { headline::service_of_excerpt } else { headline::service };
+                let (service, text) = describe(study.at_present.as_ref(), runs);
                 report.service = service;
                 report.answer += &text;
-                if study.excerpt.is_some() {
-                    report.answer +=
-                        " These figures are for the busiest parts of the log, not for all of it.";
-                }
                 if sender_table(&study.limits).is_none_or(|table| table.missing_key.is_none()) {
                     report.memory_bytes =
                         Some(runs.metrics.footprint.memory_bytes).filter(|bytes| *bytes > 0);
@@ -105,6 +106,10 @@ impl Report {
                 report.answer = format!("The recommended values are not confirmed{cause}. {}", report.answer);
             } else {
                 report.settings = Some(study.changes().iter().map(assignment).collect());
+                if study.excerpt.is_some() {
+                    let command = run_command(study.name, &study.changes(), " --require undelivered==0");
+                    report.whole_log = Some(command);
+                }
             }
             report.answer += &crate::input::traffic_log::doubts(&study.scenario);
             report.page =
@@ -159,6 +164,7 @@ impl Report {
         let mut commands =
             Vec::from_iter(self.settings.iter().map(|settings| ("settings", options(settings))));
         commands.extend(self.alternatives.iter().map(|other| ("alternative", options(&other.settings))));
+        commands.extend(self.whole_log.clone().map(|command| ("whole log", command)));
         commands.push(("repeat", self.repeat.clone()));
         commands
     }

@@ -86,6 +86,8 @@ impl Row {
         if let Some(present) = present {
             row.share_used = limit.mean_rate.unwrap_or(row.peak as f64) / present as f64;
             row.exceeded_at_s = match rise {
+                // Runs cannot lift it any higher, so its gauge stops at the limit.
+                _ if measured == present && present == limit.highest => first_above(present - 1),
                 Some(rise) if (measured..row.peak).contains(&present) => Some(rise.time_of(present)),
                 _ => first_above(present).or(limit.first_loss_s),
             };

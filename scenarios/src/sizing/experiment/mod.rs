@@ -34,6 +34,9 @@ const REFUSAL_BOUND: &str = GUARANTEE.max_refused_percent.path;
 /// The requirement of a search for the saturation. Any search also fails a load whose backlog keeps growing.
 const UNSATURATED: &str = "refused<=1%";
 
+/// Closer to the saturation, only very long runs tell a growing backlog from a long queue.
+const SATURATION_PRECISION_PERCENT: u8 = 10;
+
 /// The values to try. A scenario stores each value as an integer, without the unit that it was written with.
 pub enum Values {
     Range { low: i64, high: i64 },
@@ -102,8 +105,10 @@ impl<'a> Experiment<'a> {
         let lifts_refusal_bound = refusal_bound.is_some();
         let mut requirements = question.require;
         requirements.extend(refusal_bound);
+        let mut default_precision = PRECISION_PERCENT;
         if vary.is_range && requirements.is_empty() && vary.key == TRAFFIC.scale.path {
             requirements.push(Requirement::parse(UNSATURATED)?);
+            default_precision = SATURATION_PRECISION_PERCENT;
         }
         if vary.is_range && requirements.is_empty() {
             return Err(
@@ -122,7 +127,7 @@ impl<'a> Experiment<'a> {
                 return Err("--long-run needs --require, such as 'p99<100ms'".into());
             }
         }
-        let precision_percent = question.precision.unwrap_or(PRECISION_PERCENT);
+        let precision_percent = question.precision.unwrap_or(default_precision);
         Ok(Self {
             name,
             varied,

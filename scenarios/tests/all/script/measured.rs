@@ -39,7 +39,7 @@ fn latency_includes_the_pause_of_a_sender() {
 #[test]
 fn steady_traffic_is_due_while_its_sender_is_paused() {
     let keys = "protection = 'guard'\nload = { bursts = 0, after_quiesce_bursts = 0 }\n\
-        traffic = { senders = 1, rate_per_s = 10, warmup_ms = 1000, duration_ms = '2s' }";
+        traffic = { arrivals = 'constant', senders = 1, rate_per_s = 10, warmup_ms = 1000, duration_ms = '2s' }";
     // The traffic begins at 1 s, and has a node of its own.
     let pause = "do = 'machine-paused', at_us = '1.55s', node = 4, lasts_us = '1s'";
     let met = ["delivered==20", "backlog.at-start==4", "max>540ms", "max<600ms"];

@@ -137,7 +137,7 @@ fn a_scope_is_judged_over_all_seeds_and_must_hold_a_message() {
         ("undelivered{from=3}==0", exit::INCOMPLETE, "the scope holds no message"),
         ("p99{who=1}<1s", exit::ERROR, "unknown key `who`"),
         ("p99{to=1,to=2}<1s", exit::ERROR, "`to` twice"),
-        ("p99{to=all}<1s", exit::ERROR, "the number of one node"),
+        ("p99{to=any}<1s", exit::ERROR, "hubs, spokes, all or hub-N"),
         ("p99{at=2s..1s}<1s", exit::ERROR, "must end after its start"),
         ("p99{at=2s}<1s", exit::ERROR, "expected a period"),
         ("p99{}<1s", exit::ERROR, "expected KEY=VALUE"),

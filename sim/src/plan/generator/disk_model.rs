@@ -47,6 +47,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         second_error_at_note: sample_key(&DISKS.second_errors_per_mille) > 0,
         block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
             .filter(|bytes| i64::from(bytes.get()) != keys.block_bytes.default),
+        stalls: draft.scenario.stalls.clone(),
     };
     if is_default(&model) { None } else { Some(model) }
 }

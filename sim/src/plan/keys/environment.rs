@@ -93,6 +93,8 @@ declare! {
         flush_directory_p99_us = 0, 0..=10_000_000;
         /// Longest time to flush a directory, in microseconds; 0 is unset.
         flush_directory_max_us = 0, 0..=10_000_000;
+        /// The stalls of the disk, as `calibrate` records them: a list of pairs, each with the time since the previous stall and the length of this one, in microseconds. They repeat.
+        stalls_us = 0, SIZE, notation: Text, example: Some("LIST");
         /// Time of a flush of a file's data alone (fdatasync), in thousandths of the time of a full flush.
         flush_data_per_mille = 1_000, 1..=1_000;
         /// If 1, a power failure can leave random bytes in an unflushed append, on either disk profile.

@@ -5,7 +5,6 @@ use crate::plan::Notation;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::{Mutex, PoisonError};
 
 /// One field of a kind of entry.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -89,6 +89,11 @@ pub const PENDING_NAMES_MAX: usize = 65_536;
 /// The space that a file occupies in addition to its blocks, in bytes.
 pub const INODE_BYTES: u64 = SECTOR_BYTES as u64;
 
+/// The space that a file of this length takes.
+pub const fn file_space_bytes(length: u64, block_bytes: u64) -> u64 {
+    INODE_BYTES + length.next_multiple_of(block_bytes)
+}
+
 /// The configuration of a new disk.
 #[derive(Clone, Debug)]
 pub struct DiskConfig {
@@ -325,7 +330,7 @@ impl Disk {
     fn update_used_bytes(&mut self, inode: InodeId) {
         let inode = &mut self.inodes[inode];
         let Some(content) = &inode.file else { return };
-        let allocated = INODE_BYTES + (content.allocated_bytes() as u64).next_multiple_of(self.block_bytes);
+        let allocated = file_space_bytes(content.allocated_bytes() as u64, self.block_bytes);
         self.used_bytes = self.used_bytes - inode.allocated_bytes + allocated;
         inode.allocated_bytes = allocated;
     }

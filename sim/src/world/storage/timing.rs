@@ -11,8 +11,9 @@ use super::{DiskCall, Storage};
 use crate::metrics::CapacityMeter;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
 use crate::plan::processor_model::MAX_RESUME_WAIT_NS;
-use crate::plan::{DiskOperation, Plan};
-use crate::random::Purpose;
+use crate::plan::{DiskOperation, Plan, is_default};
+use crate::random::{Purpose, RandomSource};
+use crate::units::{NodeId, SimTime};
 use crate::world::completions::SlotKey;
 use crate::world::disk::{Disk, Request};
 use crate::world::nodes::processor::Processor;
@@ -153,8 +154,9 @@ impl Storage {
         let node = self.call(group[0]).node;
         let service_ns = self.take_group_latency_ns(group);
         let is_instant = self.has_instant_boots && !context.is_node_ready;
-        let latency_ns = if is_instant { INSTANT_LATENCY_NS } else { service_ns };
         let now = context.timeline.now();
+        let latency_ns =
+            if is_instant { INSTANT_LATENCY_NS } else { self.with_stalls(node, now, service_ns) };
         let served_at = now.plus_ns(latency_ns.saturating_mul(slow_factor));
         context.capacity.use_disk(node, now..served_at);
         let completes_at = served_at.plus_ns(self.spend_processor_time(group, context));
@@ -165,6 +167,16 @@ impl Storage {
             call.effect.slow_factor = slow_factor;
             context.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
+    }
+
+    /// The time that a service takes if it starts now, with the machine's stalls.
+    fn with_stalls(&self, node: NodeId, now: SimTime, service_ns: u64) -> u64 {
+        let Some(model) = self.plan.disk_model().filter(|model| !is_default(&model.stalls)) else {
+            return service_ns;
+        };
+        let phase =
+            RandomSource::new(self.plan.seed).identity([node.0.into()]).draw(Purpose::DiskLatency).bits();
+        service_ns.saturating_add(model.stalls.delay_ns(now.0, service_ns, phase))
     }
 
     /// Occupies cores with the system calls of a group, and returns how much later its result is seen.

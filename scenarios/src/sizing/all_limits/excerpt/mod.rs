@@ -1,10 +1,11 @@
-//! An *excerpt* is the part of a large log in which its limits are fullest. Runs play it instead of the log.
+//! An *excerpt* is the part of a large log in which its limits are fullest and its resources busiest. Runs play it instead of the log.
 //!
 //! Arithmetic only selects the messages, and the engine judges them. They keep their times, because idle time costs a
 //! run almost nothing. If the first runs contradict the selection, the whole log is played after all.
 
 mod peaks;
 mod selection;
+mod work;
 
 pub use peaks::{stream_count, stream_of};
 
@@ -16,30 +17,32 @@ use crate::sizing::limit::{SizedLimit, find, sender_table};
 use crate::sizing::rise::sender_lifetime_s;
 use groundhog_sim::internal::plan::cycles::{Load, Reach};
 use groundhog_sim::internal::plan::series;
-use groundhog_sim::internal::plan::traffic::log::{Log, Resolution, Row, scaled};
-use groundhog_sim::internal::protection::{Content, Tokens};
+use groundhog_sim::internal::plan::traffic::log::{Log, Resolution, Row, scaled, sender_nodes};
+use groundhog_sim::internal::protection::{Content, Driver, Tokens};
 use groundhog_sim::internal::words::count;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Usage;
 use peaks::{Peak, STEPS};
 use selection::{Kept, Period, Selection};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use work::Work;
 
 /// A log with fewer messages is played whole.
 const MIN_MESSAGES: u64 = 50_000;
 
-/// Nothing is known about what fills the limits of other protections.
-const PROTECTIONS: [&str; 4] = ["streams", "guard", "registry", "receipts"];
-
 /// Queues and waits follow the busiest periods of these lengths.
 const WINDOWS_S: [f64; 6] = [0.001, 0.01, 0.1, 1.0, 10.0, 60.0];
+
+/// A resource that is busier than this in the longest window may fall behind for longer than any window.
+const MAX_BUSY_SHARE: f64 = 0.5;
 
 /// The windows only approximate the peak of a queue, so its limit must be this many times what it seems to need.
 const QUEUE_MARGIN: u64 = 2;
 
 /// A higher latency may come from an overload that goes on for longer than any window.
-const MAX_P99_NS: u64 = 500_000_000;
+const MAX_LATENCY_NS: u64 = 500_000_000;
 
 /// A run must fill a table to this share of its computed peak. The headroom then covers all of that peak.
 const MIN_SHARE_OF_PEAK: f64 = 0.9;
@@ -99,19 +102,9 @@ impl Excerpt {
                 selection.add(peak.rows, Kept::All);
             }
         }
+        add_busiest_resources(&mut selection, log, &load, limits)?;
+        add_emptiest_buckets(&mut selection, log, &load, limits);
         let scale = scaled(scenario, 1);
-        for limit in limits {
-            let Usage::Refill(tokens) = limit.usage else { continue };
-            let refill_per_s = limit.recommended? as f64;
-            if tokens == Tokens::Introductions {
-                let share = scale as f64 * refill::share_of_introductions(&load);
-                selection.add(peaks::emptiest_bucket(log, refill_per_s, |_| (0, share)), Kept::All);
-            } else {
-                let cost = refill::cost(tokens, &load);
-                let take = |row: &Row| (stream_of(row), cost(row.bytes));
-                selection.add(peaks::emptiest_bucket(log, refill_per_s, take), Kept::BusiestSender);
-            }
-        }
         let (part, periods) = selection.finish();
         let [messages, log_messages] = [part.messages, log.messages].map(|messages| scale * messages);
         let excerpt = Self { messages, log_messages, periods, log: Arc::new(part), scale, table };
@@ -126,7 +119,7 @@ impl Excerpt {
         });
         // A raised lifetime would need other periods.
         let keeps_lifetimes = limits.iter().all(|limit| limit.lost_share <= 0.0);
-        let is_prompt = metrics.latency_of_delivered(99).is_some_and(|ns| ns <= MAX_P99_NS);
+        let is_prompt = metrics.latency_of_delivered(100).is_some_and(|ns| ns <= MAX_LATENCY_NS);
         let has_room = queues(limits)
             .all(|queue| queue.present.is_none_or(|room| QUEUE_MARGIN * queue.needed() <= room));
         fills_table && keeps_lifetimes && is_prompt && has_room && advice::holds_full_tables(limits, scenario)
@@ -159,12 +152,59 @@ impl Excerpt {
             parts.push(format!("{messages} in {}", Vec::from_iter(periods.iter().map(span)).join(", ")));
         }
         format!(
-            "{} of the log's {} messages, which fill its limits most. They are {}; and the first message of each \
+            "{} of the log's {} messages, which bring the most work. They are {}; and the first message of each \
              sender. Times count from the log's start. To play everything, add --set traffic.warmup_ms=0.",
             count(self.messages),
             count(self.log_messages),
             parts.join("; ")
         )
+    }
+}
+
+/// Adds the periods that bring the most work to each resource. `None` if a resource is too busy for an excerpt.
+fn add_busiest_resources(
+    selection: &mut Selection<'_>,
+    log: &Log,
+    load: &Load<'_>,
+    limits: &[SizedLimit],
+) -> Option<()> {
+    let senders = load.senders() as u64;
+    let may_have_relays = limits.iter().any(|limit| limit.facts.driver == Driver::Relays);
+    let shares_links = may_have_relays || sender_nodes(senders) < senders;
+    // With one size, the periods with the most messages have the most work.
+    let has_one_size = log.rows.iter().all(|row| row.bytes == log.rows[0].bytes);
+    let [shorter_s @ .., longest_s] = WINDOWS_S;
+    for work in Work::of_resources(load, shares_links) {
+        let busiest = |length_s: f64| peaks::busiest_window(log, (length_s * 1e6) as u64, work);
+        let (rows, work_ns) = busiest(longest_s);
+        if work_ns as f64 > MAX_BUSY_SHARE * longest_s * 1e9 {
+            return None;
+        }
+        if !has_one_size {
+            selection.add(rows, Kept::All);
+            shorter_s.into_iter().for_each(|length_s| selection.add(busiest(length_s).0, Kept::All));
+        }
+    }
+    Some(())
+}
+
+/// Adds the messages that empty each rate limit's bucket most, at every rate that a run may have.
+fn add_emptiest_buckets(selection: &mut Selection<'_>, log: &Log, load: &Load<'_>, limits: &[SizedLimit]) {
+    for limit in limits {
+        let Usage::Refill(tokens) = limit.usage else { continue };
+        let alternative = limit.recommended.max(Some(refill::alternative_rate(tokens, load)));
+        for refill_per_s in
+            BTreeSet::from_iter([limit.present, limit.recommended, alternative].into_iter().flatten())
+        {
+            if tokens == Tokens::Introductions {
+                let share = scaled(load.scenario(), 1) as f64 * refill::share_of_introductions(load);
+                selection.add(peaks::emptiest_bucket(log, refill_per_s as f64, |_| (0, share)), Kept::All);
+            } else {
+                let cost = refill::cost(tokens, load);
+                let take = |row: &Row| (stream_of(row), cost(row.bytes));
+                selection.add(peaks::emptiest_bucket(log, refill_per_s as f64, take), Kept::BusiestSender);
+            }
+        }
     }
 }
 
@@ -181,11 +221,16 @@ fn is_suitable(log: &Log, scenario: &Scenario, limits: &[SizedLimit]) -> bool {
     // A fraction merges senders, and would merge others in an excerpt.
     let has_whole_scale = scaled(scenario, log.messages) == scaled(scenario, 1) * log.messages;
     scaled(scenario, log.messages) >= MIN_MESSAGES
-        && PROTECTIONS.contains(&scenario.protection.id())
+        && limits.iter().any(declares_what_fills_it)
         && log.resolution != Resolution::Counts
         && (log.senders.is_some() || sender_table(limits).is_none())
         && is_played_once
         && has_whole_scale
         && !has_script(scenario)
         && series::Series::all(scenario).is_empty()
+}
+
+/// Without such a declaration, a protection may have state that any message of the log adds to.
+fn declares_what_fills_it(limit: &SizedLimit) -> bool {
+    matches!(limit.facts.content, Content::Ids | Content::Senders) || matches!(limit.usage, Usage::Refill(_))
 }

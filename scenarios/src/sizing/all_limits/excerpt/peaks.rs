@@ -1,5 +1,6 @@
-//! Finds the rows of a log in which a table or a rate limit is fullest. Each row must be one message.
+//! Finds the rows of a log in which a table, a resource or a rate limit is fullest. Each row must be one message.
 
+use super::work::Work;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::traffic::log::{Log, Row};
 use std::ops::Range;
@@ -69,6 +70,26 @@ pub fn windows(log: &Log, length_us: u64) -> Windows {
         fullest.messages_of_one_stream.observe(rows, step, u64::from(*messages));
     }
     fullest
+}
+
+/// The window of this length that brings the most work to a resource, and that work in nanoseconds.
+pub fn busiest_window(log: &Log, length_us: u64, work: Work) -> (Range<usize>, u64) {
+    let resource_of = |row: &Row| if work.is_per_sender { row.sender_number() as usize } else { 0 };
+    let mut work_ns = vec![0; log.senders.unwrap_or(1) as usize];
+    let mut busiest = (0..1, 0);
+    let mut first = 0;
+    for (last, row) in log.rows.iter().enumerate() {
+        while log.rows[first].at_us + length_us < row.at_us {
+            work_ns[resource_of(&log.rows[first])] -= work.ns(&log.rows[first]);
+            first += 1;
+        }
+        let in_window_ns = &mut work_ns[resource_of(row)];
+        *in_window_ns += work.ns(row);
+        if *in_window_ns > busiest.1 {
+            busiest = (first..last + 1, *in_window_ns);
+        }
+    }
+    busiest
 }
 
 #[derive(Clone, Copy, Default)]

@@ -83,6 +83,7 @@ fn plan() -> Plan {
             script: Default::default(),
             flows: Vec::new(),
             records_roles: false,
+            stalls: Default::default(),
             log: None,
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),

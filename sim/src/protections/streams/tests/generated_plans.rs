@@ -32,6 +32,7 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
         script: Default::default(),
         flows: Vec::new(),
         records_roles: false,
+        stalls: Default::default(),
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),

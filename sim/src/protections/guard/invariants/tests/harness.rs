@@ -79,6 +79,7 @@ pub fn plan() -> Plan {
         script: Default::default(),
         flows: Vec::new(),
         records_roles: false,
+        stalls: Default::default(),
         log: None,
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
