@@ -1,6 +1,6 @@
 //! Presents the record of each message, as `messages.csv` and in words.
 
-use crate::csv;
+use crate::csv::csv;
 use crate::overview::format_period;
 use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord, Stage};
 use groundhog_sim::units::SimTime;
@@ -40,30 +40,24 @@ pub(crate) fn messages_csv(log: &MessageLog) -> String {
             .stages
             .as_us()
             .map(|us| if record.failure.is_none() { us.to_string() } else { String::new() });
-        csv::record(
-            &[
-                &[
-                    record.message.to_string().as_str(),
-                    &record.from.0.to_string(),
-                    &record.to.0.to_string(),
-                    record.class,
-                    &record.offered_at.as_us().to_string(),
-                    outcome(record),
-                    record.failure.as_ref().map_or("", |failure| failure.reason),
-                    fault_kind(log, record).unwrap_or_default(),
-                    &latency_ns(record).map_or_else(String::new, |ns| SimTime(ns).as_us().to_string()),
-                    &record.times_acted.to_string(),
-                    &duplicated_by.join(" "),
-                    record.last_reason.unwrap_or_default(),
-                ][..],
-                &stages.each_ref().map(String::as_str),
-            ]
-            .concat(),
-        )
+        let mut cells = vec![
+            record.message.to_string(),
+            record.from.0.to_string(),
+            record.to.0.to_string(),
+            record.class.to_owned(),
+            record.offered_at.as_us().to_string(),
+            outcome(record).to_owned(),
+            record.failure.as_ref().map_or("", |failure| failure.reason).to_owned(),
+            fault_kind(log, record).unwrap_or_default().to_owned(),
+            latency_ns(record).map_or_else(String::new, |ns| SimTime(ns).as_us().to_string()),
+            record.times_acted.to_string(),
+            duplicated_by.join(" "),
+            record.last_reason.unwrap_or_default().to_owned(),
+        ];
+        cells.extend(stages);
+        cells
     };
-    let mut text = csv::record(&[&COLUMNS[..], &Stage::columns().each_ref().map(String::as_str)].concat());
-    text.extend(log.records().map(row));
-    text
+    csv(&[&COLUMNS[..], &Stage::columns().each_ref().map(String::as_str)].concat(), log.records().map(row))
 }
 
 /// One sentence that says what became of a message and why. `time_spent` says where it waited.

@@ -4,6 +4,7 @@ use super::ReportError;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use tempfile::{Builder, TempPath};
 
 /// Writes named files to `folder`, creating it if needed. All are written under temporary names before any is
 /// renamed.
@@ -12,30 +13,27 @@ use std::path::{Path, PathBuf};
 /// [`ReportError::Folder`] or [`ReportError::File`].
 pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Result<Vec<PathBuf>, ReportError> {
     fs::create_dir_all(folder).map_err(|error| ReportError::Folder(folder.to_owned(), error))?;
-    let temporary = |name: &str| folder.join(format!(".{name}.{}.partial", std::process::id()));
-    let write_then_rename = || -> Result<(), ReportError> {
-        for (name, content) in files {
-            let path = temporary(name);
-            write_and_flush(&path, content.as_ref()).map_err(|error| ReportError::File(path, error))?;
-        }
-        for (name, _) in files {
-            let path = folder.join(name);
-            fs::rename(temporary(name), &path).map_err(|error| ReportError::File(path, error))?;
-        }
-        Ok(())
-    };
-    if let Err(error) = write_then_rename() {
-        for (name, _) in files {
-            let _ = fs::remove_file(temporary(name));
-        }
-        return Err(error);
+    // If anything fails, dropping these removes the files that were not renamed.
+    let mut written = Vec::new();
+    for (name, content) in files {
+        let path = folder.join(name);
+        let temporary = write_temporary(folder, name, content.as_ref());
+        written.push((temporary.map_err(|error| ReportError::File(path.clone(), error))?, path));
     }
-    Ok(files.iter().map(|(name, _)| folder.join(name)).collect())
+    let rename = |(temporary, path): (TempPath, PathBuf)| match temporary.persist(&path) {
+        Ok(()) => Ok(path),
+        Err(failure) => Err(ReportError::File(path, failure.error)),
+    };
+    written.into_iter().map(rename).collect()
 }
 
-fn write_and_flush(path: &Path, content: &[u8]) -> io::Result<()> {
-    let mut file = File::create(path)?;
+fn write_temporary(folder: &Path, name: &str, content: &[u8]) -> io::Result<TempPath> {
+    // `tempfile_in` would ignore the umask, and let only the owner read the file.
+    let create = |path: &Path| File::create_new(path);
+    let temporary = Builder::new().prefix(&format!(".{name}.")).suffix(".partial").make_in(folder, create)?;
+    let (mut file, path) = temporary.into_parts();
     file.write_all(content)?;
     // Without this flush, a power failure could keep the rename but lose the content.
-    file.sync_all()
+    file.sync_all()?;
+    Ok(path)
 }

@@ -114,3 +114,12 @@ fn nothing_is_replaced_when_one_file_cannot_be_written() {
     assert!(matches!(refused, Err(ReportError::File { .. })), "{refused:?}");
     assert_eq!(files_under(root.path()), [("a".to_owned(), "old".to_owned())]);
 }
+
+#[test]
+fn a_written_file_has_the_permissions_of_any_new_file() {
+    let root = tempfile::tempdir().unwrap();
+    write_files(root.path(), &[file("written", "")]).unwrap();
+    fs::write(root.path().join("ordinary"), "").unwrap();
+    let permissions = |name| fs::metadata(root.path().join(name)).unwrap().permissions();
+    assert_eq!(permissions("written"), permissions("ordinary"));
+}

@@ -1,11 +1,10 @@
 //! Counts SIGINT, SIGTERM and SIGHUP, so that an interrupted command can still report its results.
 
-use futures_util::future::select_all;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
 use std::io;
-use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Signals within this interval count as one request, because the `timeout` command sends its signal twice:
 /// to the process and to its process group.
@@ -28,19 +27,16 @@ pub fn is_interrupted() -> bool {
 /// # Errors
 /// If the system refuses a thread, a file descriptor or a signal handler.
 pub fn listen() -> io::Result<()> {
-    // The runtime needs six file descriptors, and tokio panics if some of them are unavailable. Opening six
-    // first turns that into an error.
-    drop([UnixStream::pair()?, UnixStream::pair()?, UnixStream::pair()?]);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    // `signal-hook` cannot report whether a signal is ignored.
     let should_handle_sighup = handles_sighup(&status).unwrap_or_else(child_handles_sighup);
-    let sighup = should_handle_sighup.then(SignalKind::hangup);
-    let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(sighup);
-    let mut signals = runtime.block_on(async { kinds.map(signal).collect::<io::Result<Vec<_>>>() })?;
+    let mut signals = Signals::new([SIGINT, SIGTERM])?;
+    if should_handle_sighup {
+        signals.add_signal(SIGHUP)?;
+    }
     let count_requests = move || {
         let mut last_signal = None;
-        loop {
-            runtime.block_on(select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))));
+        for _ in signals.forever() {
             let now = Instant::now();
             if is_new_request(last_signal.replace(now), now) {
                 REQUESTS.fetch_add(1, Ordering::Relaxed);
