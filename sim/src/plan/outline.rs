@@ -1,7 +1,7 @@
-//! Reads the *outline* of a plan: its JSON with the lists of actions and faults left empty.
+//! Reads the *outline* of a plan: its format and seeds, with empty lists of actions and faults.
 //!
-//! As JSON values, these lists take twenty times the memory of their text. The outline lets the plan reader
-//! check the format and the lengths of the lists before it builds them.
+//! JSON values take twenty times the memory of their text. The outline lets the plan reader check the format
+//! and the lengths of the lists before it builds anything.
 
 use super::PlanError;
 use super::check::{MAX_ACTIONS, MAX_FAULTS, ensure};
@@ -13,8 +13,11 @@ use std::fmt;
 /// The name and maximum length of each list that the outline leaves empty.
 const LIST_LIMITS: [(&str, usize); 2] = [("actions", MAX_ACTIONS), ("faults", MAX_FAULTS)];
 
-/// Returns the plan's fields with both lists emptied, or `None` if the text does not have the shape of a
-/// plan.
+/// The fields that the reader checks first.
+const KEPT_FIELDS: [&str; 7] =
+    ["format", "kind", "groundhog", "seed", "seed_exact", "schedule_seed", "schedule_seed_exact"];
+
+/// Returns the outline, or `None` if the text does not have the shape of a plan.
 ///
 /// # Errors
 /// If a list exceeds its limit.
@@ -43,8 +46,12 @@ impl<'de> Visitor<'de> for OutlineVisitor<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut fields = Map::new();
         while let Some(name) = map.next_key::<String>()? {
-            let Some(&(_, limit)) = LIST_LIMITS.iter().find(|(list, _)| *list == name) else {
+            if KEPT_FIELDS.contains(&name.as_str()) {
                 fields.insert(name, map.next_value()?);
+                continue;
+            }
+            let Some(&(_, limit)) = LIST_LIMITS.iter().find(|(list, _)| *list == name) else {
+                map.next_value::<IgnoredAny>()?;
                 continue;
             };
             // The elements have size zero, so this allocates nothing.

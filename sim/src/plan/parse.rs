@@ -54,10 +54,11 @@ impl Plan {
 
 /// Deserializes a plan without validating it.
 fn parse(text: &str) -> Result<Plan, PlanError> {
-    // The outline is the plan without its actions and faults, which take much memory as JSON values. The
-    // outline is enough to check the format, but a plan that needs an edit must be loaded whole.
+    // The outline is enough to check the format, but a plan that needs an edit must be loaded whole.
     let mut json = match outline::read(text)? {
         Some(outline) if !needs_edit(&outline) => outline,
+        // A list is no plan, and may be a log that is too large to load.
+        None if text.trim_start().starts_with('[') => Value::Null,
         // The plan needs an edit, or the text has no outline because it lacks the shape of a plan.
         _ => serde_json::from_str(text)?,
     };
