@@ -161,7 +161,7 @@ pub fn main() -> ExitCode {
     // Set the time limit for shrinking, and prepare the external program if there is one. Both apply to the
     // whole process.
     if let Err(error) = options::apply_shrink_time(&matches).and_then(|()| exec::install(&matches)) {
-        text::err(format_args!("error: {error}\n"));
+        text::error(error);
         return Exit::Wrong.code().into();
     }
     let result = std::panic::catch_unwind(|| run_command(command));
@@ -214,7 +214,7 @@ fn verdict(result: std::thread::Result<Result<Exit>>) -> Exit {
             print_failures(&[diagnosis::abort_failure(error)], is_json)
         }
         Ok(Err(error)) => {
-            text::err(format_args!("error: {error}\n"));
+            text::error(error);
             Exit::Wrong
         }
         // The panic hook has already printed the message.

@@ -3,9 +3,15 @@
 /// A candidate is suggested only if its similarity is above this.
 const MIN_SIMILARITY_PER_MILLE: u32 = 700;
 
+/// Anything longer is no misspelt name, and would be slow to compare.
+const MAX_NAME_BYTES: usize = 200;
+
 /// The candidate that `name` was probably meant to be. `name` is also compared with the last part of each
 /// candidate, so `channels` finds `links.channels`.
 pub fn nearest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Option<&'n str> {
+    if name.len() > MAX_NAME_BYTES {
+        return None;
+    }
     let name = name.to_lowercase();
     let mut best = None;
     let mut best_per_mille = MIN_SIMILARITY_PER_MILLE;

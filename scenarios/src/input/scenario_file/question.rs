@@ -13,6 +13,9 @@ pub const MAX_SEEDS: i64 = 100_000;
 /// The most messages that a long run can be asked for. A run holds ten times as many.
 const MAX_LONG_RUN: i64 = 1_000_000;
 
+/// The most items of a list. The time to check requirements grows with the square of their number.
+const MAX_LIST_ITEMS: usize = 1_000;
+
 /// The coarsest precision, in percent.
 pub const MAX_PRECISION: i64 = 100;
 
@@ -136,8 +139,12 @@ fn parse_string<T>(value: &Value<'_>, parse: fn(&str) -> Result<T, String>) -> V
 }
 
 /// Reads a list, or a single item as a list of one.
-fn read_list<T, E>(value: &Value<'_>, read_item: impl Fn(&Value<'_>) -> Result<T, E>) -> Result<Vec<T>, E> {
+fn read_list<T>(value: &Value<'_>, read_item: impl Fn(&Value<'_>) -> ValueResult<T>) -> ValueResult<Vec<T>> {
     match value.get_ref().as_array() {
+        Some(items) if items.len() > MAX_LIST_ITEMS => Err(ValueError {
+            offset: value.span().start,
+            message: format!("expected at most {MAX_LIST_ITEMS} items, found {}", items.len()),
+        }),
         Some(items) => items.iter().map(read_item).collect(),
         None => Ok(vec![read_item(value)?]),
     }

@@ -23,6 +23,9 @@ const NODE_NUMBER: Key = Key::new("node", "", 0..=u16::MAX as i64, 0, None);
 /// The most nodes that the entries of a script may list together. A plan has no room for the faults of more.
 const MAX_LISTED_NODES: usize = 1_000_000;
 
+/// The most errors that are reported for one entry.
+const MAX_ENTRY_ERRORS: usize = 20;
+
 /// The names that different kinds have for their duration.
 const DURATIONS: [&str; 5] = ["lasts_us", "down_us", "stopped_us", "for_us", "after_us"];
 
@@ -114,6 +117,9 @@ impl EntrySource<'_> {
             self.assignments.iter().filter(|assignment| LIST.field_name(assignment) != KIND_FIELD)
         {
             assign(reader, index, assignment, &mut entry, &mut errors);
+            if errors.len() >= MAX_ENTRY_ERRORS {
+                break;
+            }
         }
         let missing = entry.missing_fields().map(|missing| format!("{}: {missing}", kind.name));
         errors.extend(missing.map(|message| ScenarioError { location: self.location.clone(), message }));
@@ -122,7 +128,7 @@ impl EntrySource<'_> {
             message: format!("{}; {next}", first.message),
             ..first
         };
-        errors.into_iter().reduce(join).map_or(Ok(entry), Err)
+        errors.into_iter().take(MAX_ENTRY_ERRORS).reduce(join).map_or(Ok(entry), Err)
     }
 }
 

@@ -58,6 +58,21 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&for_terminal(&text.to_string()), colour()));
 }
 
+/// Prints the error that ends the command. An error can quote input of any length, so a very long one loses its
+/// middle. Its start names the place, and its end the cause.
+pub fn error(error: impl Display) {
+    const MAX_BYTES: usize = 10_000;
+    const KEPT_BYTES: usize = 300;
+    let mut message = error.to_string();
+    if message.len() > MAX_BYTES {
+        let middle =
+            message.ceil_char_boundary(KEPT_BYTES)..message.floor_char_boundary(message.len() - KEPT_BYTES);
+        let gap = format!("[... {} bytes left out ...]", middle.len());
+        message.replace_range(middle, &gap);
+    }
+    err(format_args!("error: {message}\n"));
+}
+
 /// Wraps text only on a terminal, so that `grep` finds all of it.
 fn wrapped_on_terminal(text: &str, indent: usize) -> String {
     if std::io::stdout().is_terminal() { wrapped(text, width(), indent) } else { text.to_owned() }
