@@ -27,7 +27,8 @@ pub mod history {
 
 pub mod input {
     pub use crate::input::{
-        TextFormat, decode, decode_all, has_extension, locate, open, open_stream, read_text, without_gz,
+        FileKind, TextFormat, decode, has_extension, locate, open, open_stream, read_text, torn_append,
+        without_gz,
     };
 }
 

@@ -5,7 +5,7 @@ use crate::compare::metric_key::MetricKey;
 use crate::compare::summary_format_1;
 use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
 use crate::histograms::read_interval_log;
-use crate::input::{has_extension, locate, read_text};
+use crate::input::{FileKind, has_extension, locate, read_text};
 use crate::summary::FORMAT;
 use crate::totals::Totals;
 use groundhog_sim::figures::Shape;
@@ -95,7 +95,7 @@ fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
 /// Loads each scenario from the summary that `groundhog run --out` wrote to `folder`.
 fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let path = locate(&folder.join(SUMMARY));
-    let text = read_text(&path).map_err(read_error(&path))?;
+    let text = FileKind::Report.read_text(&path).map_err(read_error(&path))?;
     let malformed = |problem: String| CompareError(path.clone(), problem);
     let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
@@ -116,10 +116,10 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
             .collect());
     }
     // Folders of older versions have no checkpoints, and are compared without them.
-    let checkpoint_lines = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
+    let checkpoint_lines = FileKind::Report.read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
     let parse_digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoint_lines.lines().map_while(parse_digest).collect();
-    let plan = read_text(&locate(&folder.join(PLAN))).ok();
+    let plan = FileKind::Plan.read_text(&locate(&folder.join(PLAN))).ok();
     // A single run stores the command that reproduces it in `repeat`.
     let command = &summary["repeat"];
     Ok(vec![Measured { checkpoints, plan, ..with_histograms(folder, &summary, command) }])
@@ -129,7 +129,9 @@ fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
 fn with_histograms(folder: &Path, summary: &Value, command: &Value) -> Measured {
     let mut measured = Measured::from_summary(summary, command);
     for (id, metric) in fields_of(&summary["figures"]).filter(|(_, metric)| metric["latency"].is_object()) {
-        let Some(Ok(log)) = histogram_log(folder, &measured.scenario, id).map(|file| read_text(&file)) else {
+        let Some(Ok(log)) =
+            histogram_log(folder, &measured.scenario, id).map(|file| FileKind::Report.read_text(&file))
+        else {
             continue;
         };
         for (class, _) in fields_of(&metric["latency"]) {

@@ -3,7 +3,7 @@
 use super::measured::{CompareError, Measured};
 use crate::format::file_stem;
 use crate::histograms::read_interval_log;
-use crate::input::{locate, read_text};
+use crate::input::{FileKind, locate};
 use groundhog_sim::metrics::STEADY_LATENCY;
 use hdrhistogram::Histogram;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,9 @@ impl<'a> Side<'a> {
         else {
             return Ok(Self { metrics, latency: None });
         };
-        let text = read_text(&file).map_err(|error| CompareError(file.clone(), error.to_string()))?;
+        let text = FileKind::Report
+            .read_text(&file)
+            .map_err(|error| CompareError(file.clone(), error.to_string()))?;
         let malformed =
             || CompareError(file.clone(), "not a histogram log that `run --out` has written".to_owned());
         Ok(Self { metrics, latency: Some(read_interval_log(&text, None).ok_or_else(malformed)?) })

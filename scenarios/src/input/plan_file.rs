@@ -3,7 +3,7 @@
 
 use crate::error::error_with_path;
 use crate::input::arguments::parse_invariant;
-use groundhog_reports::internal::input::{locate, read_text, without_gz};
+use groundhog_reports::internal::input::{FileKind, locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;
@@ -35,7 +35,7 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     }
     // The plan and its side files may each be compressed with gzip.
     let sibling = |extension| locate(&without_gz(path).with_extension(extension));
-    if let Ok(description) = read_text(&sibling("txt")) {
+    if let Ok(description) = FileKind::Report.read_text(&sibling("txt")) {
         let first_line = description.lines().next().unwrap_or_default();
         plan.shows = plan.shows.or_else(|| parse_invariant(first_line).ok());
     }

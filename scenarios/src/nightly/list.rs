@@ -11,7 +11,7 @@ use crate::runner::results::history_file::History;
 use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY};
 use groundhog_reports::internal::first_of;
 use groundhog_reports::internal::history::NightlyRun;
-use groundhog_reports::internal::input::read_text;
+use groundhog_reports::internal::input::FileKind;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -38,7 +38,7 @@ pub fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
 }
 
 pub fn read_list(file: &Path) -> Result<List> {
-    let json = read_text(file).map_err(error_with_path(file))?;
+    let json = FileKind::Report.read_text(file).map_err(error_with_path(file))?;
     let list: List = serde_json::from_str(&json).map_err(|error| format!("{}: {error}", file.display()))?;
     if list.time_limit_s.is_some_and(|seconds| !(1..=YEAR.as_secs()).contains(&seconds)) {
         return Err(format!("{}: time_limit_s must be between 1 second and 365 days", file.display()).into());

@@ -1,6 +1,7 @@
 //! Input files may be compressed or UTF-16, numbers may have units, and oversized input is rejected cleanly.
 
-use crate::common::{assert_exit, exit, groundhog, groundhog_in, stdout, stdout_json};
+use crate::common::folder::Folder;
+use crate::common::{assert_exit, exit, groundhog, groundhog_in, stderr, stdout, stdout_json};
 use flate2::{Compression, write::GzEncoder};
 use std::fs;
 use std::io::Write;
@@ -14,8 +15,12 @@ fn read_crate_file(file: &str) -> String {
 fn compressed_utf16(text: &str) -> Vec<u8> {
     let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    gzip(&bytes)
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(&bytes).unwrap();
+    encoder.write_all(bytes).unwrap();
     encoder.finish().unwrap()
 }
 
@@ -131,4 +136,73 @@ fn plans_that_are_too_large_end_with_an_exit_code_instead_of_an_abort() {
         output.status.code() == Some(exit::ERROR) && error.contains("more than 1000000 actions"),
         "{output:?}"
     );
+}
+
+const SCENARIO_HEAD: &str = "format = 1\nname = 'x'\nnodes = 3\n";
+
+/// A gzip file in which `unit` fills about `mib` MiB between `head` and `tail`.
+#[cfg(target_os = "linux")]
+fn repeated(head: &str, unit: &str, mib: usize, tail: &str) -> Vec<u8> {
+    let member = gzip(unit.repeat((1 << 20) / unit.len()).as_bytes());
+    [gzip(head.as_bytes()), member.repeat(mib), gzip(tail.as_bytes())].concat()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_file_beyond_the_limits_of_its_kind_is_rejected_in_a_few_words() {
+    let scenario = |rest: String| format!("{SCENARIO_HEAD}{rest}").into_bytes();
+    let list = |mib| repeated("{\"z\":[", "0,", mib, "0]}\n");
+    let comments = repeated(SCENARIO_HEAD, "# comment\n", 5, "");
+    let requirements = scenario(format!("require = [{}]", "'p99<1s',".repeat(1_001)));
+    let long_key = scenario(format!("'{}' = 1", "é".repeat(500_000)));
+    let fields = String::from_iter((0..20_000).map(|index| format!("field{index} = 1\n")));
+    for (command_line, name, content, cause) in [
+        ("run a.toml", "a.toml", comments.clone(), "4 MiB, the limit for a scenario"),
+        ("size a.toml", "a.toml", comments.clone(), "4 MiB"),
+        ("run steady-guard --profile a.toml", "a.toml", comments.clone(), "4 MiB"),
+        ("exec --http a.toml -- true {listen}", "a.toml", comments, "4 MiB"),
+        ("compare a.json a.json", "a.json", list(5), "4 MiB"),
+        ("compare . .", "summary.json", list(65), "64 MiB"),
+        ("nightly --list a.json", "a.json", list(65), "64 MiB"),
+        ("history a", "a", list(129), "128 MiB, the limit for a history"),
+        ("history a", "a", list(33), "line 1 exceeds 32 MiB"),
+        ("history a", "a", repeated("", "\n", 1, ""), "at most 100000 lines"),
+        ("run a.json", "a.json", list(70), "not a plan"),
+        ("run a.json", "a.json", repeated("[", "0,", 70, "0]"), "not a plan"),
+        ("run a.toml", "a.toml", requirements, "a.toml:4: require: expected at most 1000 items"),
+        ("run a.toml", "a.toml", long_key, "no such key"),
+        ("run a.toml", "a.toml", scenario(format!("[[script]]\ndo = 'send'\n{fields}")), "field0"),
+    ] {
+        let folder = Folder::with(name, content);
+        let output = within_2_gib(folder.path(), command_line);
+        assert_exit(&output, exit::ERROR, cause);
+        assert!(stderr(&output).len() < 10_000, "{command_line}");
+    }
+}
+
+#[test]
+fn a_script_of_5000_faults_is_within_the_limits() {
+    let fault =
+        |second| format!("[[script]]\nat_us = '{second}s'\ndo = 'crash'\nnode = 0\ndown_us = '10ms'\n");
+    let script = String::from_iter((1..=5_000).map(fault));
+    let plan = Folder::with("a.toml", format!("{SCENARIO_HEAD}{script}")).json("plan a.toml");
+    assert_eq!(plan["faults"].as_array().unwrap().len(), 5_000);
+}
+
+#[test]
+fn a_request_file_can_be_compressed_utf16() {
+    let folder = Folder::with("a.toml.gz", compressed_utf16("request = 'POST /{id}'\n\nbdy = ''\n"));
+    folder.assert_prints(
+        "exec --http a.toml.gz -- true {listen}",
+        exit::ERROR,
+        "line 3: unknown field `bdy`",
+    );
+}
+
+#[test]
+fn the_torn_entry_of_a_gzip_history_is_reported() {
+    let night =
+        gzip(read_crate_file("tests/released/90409bd/history.jsonl").lines().next().unwrap().as_bytes());
+    let folder = Folder::with("history.gz", [&night[..], &night[..night.len() / 2]].concat());
+    folder.assert_prints("history history.gz", exit::SUCCESS, "The last entry of the file is incomplete");
 }

@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::input::durations::parse_real_time;
 use clap::Args;
+use groundhog_reports::internal::input::read_text;
 use groundhog_sim::internal::external::ExternalProgram;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -88,7 +89,8 @@ impl ProgramOptions {
             program.add_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
         }
         if let Some(file) = &self.http {
-            program.set_http(file)?;
+            let text = read_text(file).map_err(|error| format!("--http: {}: {error}", file.display()))?;
+            program.set_http(file, &text)?;
             for warning in program.http_warnings() {
                 crate::process::print::text::err(format_args!("warning: --http: {warning}\n"));
             }

@@ -4,7 +4,7 @@ use super::{check, check_text};
 use crate::input::arguments::parse_setting;
 use crate::input::catalogue::{CATALOGUE, plans, questions};
 use crate::input::scenario_file;
-use groundhog_reports::internal::input;
+use groundhog_reports::internal::input::{self, FileKind};
 use groundhog_reports::measured;
 use groundhog_sim::plan::{Plan, Scenario};
 use std::fs;
@@ -23,14 +23,14 @@ fn fuzz_text_decoder() {
     let utf16_be_bom = b"\xfe\xff";
     // Each sample is an empty file in one encoding, with some text appended in that encoding.
     let samples = [utf8_bom, utf16_le_bom, utf16_be_bom, empty_gzip].map(|start| {
-        let (_, format) = input::decode_all(start).unwrap();
+        let (_, format) = FileKind::Report.decode_all(start).unwrap();
         [start, &format.encode("{\"name\": \"é𝄞\"}\r\n")].concat()
     });
     check(&samples, |bytes| {
-        let Ok((text, format)) = input::decode_all(bytes) else { return false };
+        let Ok((text, format)) = FileKind::Report.decode_all(bytes) else { return false };
         // The encoding is detected from the first bytes, so appending to a shorter text can change it.
         if text.len() >= 4 {
-            let (longer, _) = input::decode_all(&*[bytes, &format.encode("é")].concat()).unwrap();
+            let (longer, _) = FileKind::Report.decode_all(&*[bytes, &format.encode("é")].concat()).unwrap();
             assert_eq!(longer, [&text, "é".as_bytes()].concat());
         }
         true

@@ -5,7 +5,7 @@ use crate::input::arguments::unknown_name_error;
 use crate::input::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::input::scenario_file::{self, Setting};
 use crate::process::print::text;
-use groundhog_reports::internal::input::{has_extension, read_text};
+use groundhog_reports::internal::input::{FileKind, has_extension};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections;
 use std::path::Path;
@@ -50,9 +50,9 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let target = if let Some(entry) = plans().iter().find(|entry| entry.name == name) {
         plan_target(name, entry.text, settings)?
     } else if has_extension(path, "toml") {
-        scenario_target(name, name, &read_current_or_archived(path)?, settings)?
+        scenario_target(name, name, &read_current_or_archived(path, FileKind::Configuration)?, settings)?
     } else if has_extension(path, "json") {
-        plan_target(name, &read_current_or_archived(path)?, settings)?
+        plan_target(name, &read_current_or_archived(path, FileKind::Plan)?, settings)?
     } else if path.extension().is_none() && !path.exists() {
         let entries = CATALOGUE.iter().chain(plans()).chain(questions()).chain(other_exec_scenarios());
         let names = entries.map(|entry| entry.name).chain(["all"]);
@@ -93,15 +93,15 @@ fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, S
 
 /// Reads a file. A later run with the same output folder archives earlier output, so if the file was moved
 /// that way, this reads it from its new place and prints a note.
-pub fn read_current_or_archived(path: &Path) -> Result<String, String> {
-    let text = read_text(path).or_else(|error| {
+pub fn read_current_or_archived(path: &Path, kind: FileKind) -> Result<String, String> {
+    let text = kind.read_text(path).or_else(|error| {
         let moved = groundhog_reports::internal::moved(path).ok_or(error)?;
         text::err(format_args!(
             "note: {} was moved by a later run; using {}\n",
             path.display(),
             moved.display()
         ));
-        read_text(&moved)
+        kind.read_text(&moved)
     });
     text.map_err(|error| format!("cannot read {}: {error}", path.display()))
 }

@@ -11,7 +11,7 @@ use crate::error::{Result, error_with_path};
 use crate::input::plan_file::parse_plan;
 use crate::process::registration::{self, REGISTERED};
 use crate::runner::exit::check_replaceable;
-use groundhog_reports::internal::input::{has_extension, read_text, without_gz};
+use groundhog_reports::internal::input::{FileKind, has_extension, without_gz};
 use groundhog_reports::internal::{file_stem, write_files};
 use groundhog_sim::plan::{Plan, Regression};
 use std::path::{Path, PathBuf};
@@ -83,7 +83,7 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
             empty.push(folder.clone());
         }
         for path in plans {
-            let text = read_text(&path).map_err(error_with_path(&path))?;
+            let text = FileKind::Plan.read_text(&path).map_err(error_with_path(&path))?;
             let case = parse_case(&path, &text, Some(folder.clone()))?;
             let is_duplicate =
                 cases.iter().any(|existing| existing.name == case.name && existing.plan == case.plan);
@@ -124,7 +124,8 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
     if path.exists() && !replace {
         check_is_same_case(&path, plan)?;
     }
-    let is_case = |path: &Path| read_text(path).is_ok_and(|text| parse_plan(path, &text).is_ok());
+    let is_case =
+        |path: &Path| FileKind::Plan.read_text(path).is_ok_and(|text| parse_plan(path, &text).is_ok());
     check_replaceable(&path, "regression case", is_case)?;
     write_files(folder, &[(format!("{name}.json"), plan.to_json())])?;
     Ok(path)
@@ -133,7 +134,7 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
 /// Checks that the existing file at `path` holds the same plan with the same reason. The date on which the
 /// case was added may differ.
 fn check_is_same_case(path: &Path, plan: &Plan) -> Result<()> {
-    let existing = read_text(path).ok().and_then(|text| parse_plan(path, &text).ok());
+    let existing = FileKind::Plan.read_text(path).ok().and_then(|text| parse_plan(path, &text).ok());
     let reason = |plan: &Plan| plan.regression.as_ref().map(|regression| regression.reason.clone());
     let existing_reason = existing.as_ref().and_then(reason);
     let is_same_plan =

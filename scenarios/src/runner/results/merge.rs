@@ -11,7 +11,7 @@ use crate::process::invocation::quote;
 use crate::runner::explanation::Explanation;
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::{FailingRuns, Phase};
-use groundhog_reports::internal::input::read_text;
+use groundhog_reports::internal::input::FileKind;
 use groundhog_reports::internal::write_files;
 use groundhog_reports::{Exit, Failure, Part};
 use groundhog_sim::plan::Plan;
@@ -167,7 +167,8 @@ fn copy_case(
     let mut files = Vec::new();
     for name in [plan_name, description_name.as_path()] {
         let file = case_folder.join(name);
-        files.push((name.display().to_string(), read_text(&file).map_err(error_with_path(&file))?));
+        let text = FileKind::Plan.read_text(&file).map_err(error_with_path(&file))?;
+        files.push((name.display().to_string(), text));
     }
     let (_, plan_json) = &files[0];
     let minimal_plan = Plan::from_json(plan_json)?;

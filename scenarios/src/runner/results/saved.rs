@@ -120,8 +120,8 @@ impl Saved {
     /// If the file is missing or unreadable.
     pub fn read(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
-        let (bytes, _) =
-            input::open(&input::locate(&path)).and_then(input::decode_all).map_err(error_with_path(&path))?;
+        let file = input::open(&input::locate(&path)).map_err(error_with_path(&path))?;
+        let (bytes, _) = input::FileKind::Plan.decode_all(file).map_err(error_with_path(&path))?;
         // Metric names are `&'static str` that borrow from the buffer.
         rmp_serde::from_slice(bytes.leak()).map_err(|error| {
             let what = "the file is damaged or was written by an incompatible version of groundhog";

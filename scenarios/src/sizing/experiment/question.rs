@@ -7,7 +7,7 @@ use crate::input::targets;
 use crate::process::invocation::subcommands;
 use crate::sizing::Arguments;
 use crate::words::spelling::nearest;
-use groundhog_reports::internal::input::has_extension;
+use groundhog_reports::internal::input::{FileKind, has_extension};
 use std::path::Path;
 
 /// The options of the command line, with the scenario's `[question]` as their defaults.
@@ -42,7 +42,7 @@ fn scenario_text(name: &str) -> Result<String> {
         return Ok(entry.text.to_owned());
     }
     if has_extension(Path::new(name), "toml") {
-        let text = targets::read_current_or_archived(Path::new(name))?;
+        let text = targets::read_current_or_archived(Path::new(name), FileKind::Configuration)?;
         return Ok(text);
     }
     if name == "all" || name.contains('.') {

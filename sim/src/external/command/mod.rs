@@ -172,13 +172,13 @@ impl ExternalProgram {
         }
     }
 
-    /// Treats the program as an HTTP service that listens on `{listen}`. The TOML file describes the request
-    /// for a packet, and how to tell that the service has acted on it.
+    /// Treats the program as an HTTP service that listens on `{listen}`. The TOML in `text` describes the
+    /// request for a packet, and how to tell that the service has acted on it. `path` names it in errors.
     ///
     /// # Errors
-    /// If the file cannot be read or is malformed, or no argument of the program has `{listen}`.
-    pub fn set_http(&mut self, file: &Path) -> Result<(), SetupError> {
-        let file = self.http.insert(RequestFile::read(file).map_err(SetupError::Http)?);
+    /// If the text is malformed, or no argument of the program has `{listen}`.
+    pub fn set_http(&mut self, path: &Path, text: &str) -> Result<(), SetupError> {
+        let file = self.http.insert(RequestFile::read(path, text).map_err(SetupError::Http)?);
         self.effects_command = effects::find_command(file).map_err(SetupError::Http)?;
         if !self.command_line.has_placeholder(port::LISTEN_PLACEHOLDER) {
             let reason = "the service must listen on 127.0.0.1:{listen}, so one of its arguments after `--` \

@@ -70,10 +70,10 @@ fn some_statuses<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Ve
 }
 
 impl RequestFile {
-    pub(in crate::external) fn read(path: &Path) -> Result<Self, String> {
+    /// Parses `text`. `path` names it in errors and warnings.
+    pub(in crate::external) fn read(path: &Path, text: &str) -> Result<Self, String> {
         let in_file = |problem: String| format!("{}: {problem}", path.display());
-        let text = std::fs::read_to_string(path).map_err(|error| in_file(error.to_string()))?;
-        let mut file = Self::parse(&text).map_err(in_file)?;
+        let mut file = Self::parse(text).map_err(in_file)?;
         file.warnings = file.warnings.into_iter().map(in_file).collect();
         Ok(file)
     }

@@ -1,10 +1,13 @@
 //! The history file of `--history`: one line of JSON per nightly run.
 //!
 //! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip
-//! it.
+//! it. In a gzip file it would make all later entries unreadable, so the next writer removes it.
 //!
 //! A run that is resumed, or merged again with more shards, has several *attempts*. Each appends an entry,
 //! and readers ignore an incomplete one that a later attempt has continued.
+
+#[cfg(test)]
+mod tests;
 
 use crate::error::error_with_path;
 use crate::input::targets::Target;
@@ -13,15 +16,20 @@ use crate::runner::backlog::Backlog;
 use crate::runner::last_good_night::{LastGoodNight, RecordedScenario};
 use groundhog_reports::Exit;
 use groundhog_reports::internal::history::{KnownPeriod, NightlyRun, RecordedFailure};
-use groundhog_reports::internal::input::{self, TextFormat};
+use groundhog_reports::internal::input::{self, FileKind, TextFormat};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, BufRead, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 /// How every entry starts. This distinguishes a truncated entry from the content of some other file.
-const ENTRY_START: &str = r#"{"at":""#;
+const ENTRY_START: &[u8] = br#"{"at":""#;
+
+/// A parsed entry takes many times the memory of its line. The longest hold the text of every scenario.
+const MAX_ENTRY_MIB: usize = 32;
+
+const MAX_LINES: usize = 100_000;
 
 /// One line of the file.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -69,6 +77,8 @@ impl Entry {
 #[derive(Clone, Default)]
 pub struct History {
     entries: Vec<Entry>,
+    /// The `run_id` of each entry, so that only a repeated one causes a search for earlier attempts.
+    run_ids: BTreeSet<String>,
     /// Line numbers of truncated entries, from 1.
     pub truncated_lines: Vec<usize>,
     /// Whether the last entry is truncated.
@@ -81,29 +91,42 @@ impl History {
     /// # Errors
     /// Fails if the file is unreadable or is not a history.
     pub fn read(path: &Path) -> Result<Self, String> {
-        match reject_special_file(path).and_then(|()| input::open(path)).and_then(input::decode_all) {
+        match reject_special_file(path).and_then(|()| File::open(path)).and_then(|file| Content::read(&file))
+        {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(error_with_path(path)(error)),
-            Ok((bytes, _)) => Self::parse(path, &bytes),
+            Ok(content) => Self::of_content(path, &content),
         }
     }
 
+    fn of_content(path: &Path, content: &Content) -> Result<Self, String> {
+        let mut history = Self::parse(path, &content.text)?;
+        if content.torn_at.is_some() {
+            history.truncated_lines.push(content.next_line());
+            history.ends_truncated = true;
+        }
+        Ok(history)
+    }
+
+    /// Takes bytes, because truncation can split a character.
     fn parse(path: &Path, bytes: &[u8]) -> Result<Self, String> {
-        // Truncation can split a character.
-        let content = String::from_utf8_lossy(bytes);
         let mut history = Self::default();
-        for (number, line) in (1..).zip(content.lines()) {
-            let line = line.trim_start_matches('\u{feff}').trim();
+        for (number, line) in (1..).zip(BufRead::split(bytes, b'\n').map_while(Result::ok)) {
+            check_line(number, &line).map_err(error_with_path(path))?;
+            // Files that were concatenated can each start with a byte order mark.
+            let mut line = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&line).trim_ascii();
             if line.is_empty() {
                 continue;
             }
             // After a power failure, the unwritten end of a file can read as zeros.
-            let line = line.trim_end_matches('\0');
+            while let [written @ .., 0] = line {
+                line = written;
+            }
             // A truncated entry starts with `ENTRY_START` or is a prefix of it. Such a short prefix could
             // also be in some other file, so it counts only after a valid entry.
             let starts_like_entry = line.starts_with(ENTRY_START)
                 || (!history.entries.is_empty() && ENTRY_START.starts_with(line));
-            match serde_json::from_str(line) {
+            match serde_json::from_slice(line) {
                 Ok(entry) => history.push(entry),
                 Err(error) if error.is_eof() && starts_like_entry => {
                     history.truncated_lines.push(number);
@@ -123,7 +146,11 @@ impl History {
 
     /// Adds an entry in memory.
     pub fn push(&mut self, entry: Entry) {
-        self.entries.retain(|earlier| !entry.supersedes(earlier));
+        if let Some(run_id) = &entry.run_id
+            && !self.run_ids.insert(run_id.clone())
+        {
+            self.entries.retain(|earlier| !entry.supersedes(earlier));
+        }
         self.entries.push(entry);
         self.ends_truncated = false;
     }
@@ -181,6 +208,41 @@ impl History {
     }
 }
 
+/// The decoded bytes of a history file.
+struct Content {
+    text: Vec<u8>,
+    /// New entries follow this format.
+    format: TextFormat,
+    /// In a gzip file, the offset of an append that a crash has torn. `text` ends before it.
+    torn_at: Option<u64>,
+}
+
+impl Content {
+    fn read(file: &File) -> io::Result<Self> {
+        let stored = FileKind::History.read_all(file)?;
+        let torn_at = input::torn_append(&stored, FileKind::History);
+        let intact = &stored[..torn_at.unwrap_or(stored.len())];
+        let (text, format) = FileKind::History.decode_all(intact)?;
+        Ok(Self { text, format, torn_at: torn_at.map(|offset| offset as u64) })
+    }
+
+    /// The number that the line of a new entry gets.
+    fn next_line(&self) -> usize {
+        BufRead::split(&self.text[..], b'\n').count() + 1
+    }
+}
+
+fn check_line(number: usize, line: &[u8]) -> io::Result<()> {
+    let problem = if number > MAX_LINES {
+        format!("a history may have at most {MAX_LINES} lines; move the oldest to another file")
+    } else if line.len() > MAX_ENTRY_MIB << 20 {
+        format!("line {number} exceeds {MAX_ENTRY_MIB} MiB, the limit for an entry of a history")
+    } else {
+        return Ok(());
+    };
+    Err(io::Error::other(problem))
+}
+
 /// A pipe or a device could block forever, and would not keep the entries.
 fn reject_special_file(path: &Path) -> io::Result<()> {
     if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
@@ -193,12 +255,9 @@ fn reject_special_file(path: &Path) -> io::Result<()> {
 pub struct HistoryWriter {
     path: PathBuf,
     file: File,
-    /// The encoding of the existing content, which new entries follow.
-    format: TextFormat,
+    content: Content,
     /// False on a file system without locks.
     is_locked: bool,
-    /// Whether the file ends in the middle of a line.
-    needs_newline: bool,
     /// The content at the time of locking.
     pub history: History,
 }
@@ -224,114 +283,42 @@ impl HistoryWriter {
                 path.display()
             ));
         }
-        let (bytes, format) = input::decode_all(&file).map_err(error_with_path(path))?;
-        let history = History::parse(path, &bytes)?;
-        let needs_newline = bytes.last().is_some_and(|byte| *byte != b'\n');
-        Ok(Self { path: path.to_owned(), file, format, is_locked: lock.is_ok(), needs_newline, history })
+        let content = Content::read(&file).map_err(error_with_path(path))?;
+        let history = History::of_content(path, &content)?;
+        Ok(Self { path: path.to_owned(), file, content, is_locked: lock.is_ok(), history })
     }
 
     /// Appends an entry and flushes it to disk.
     ///
     /// # Errors
-    /// Fails if the write or the flush fails. That error can change the command's exit code, which the
-    /// entry's verdict would contradict. The entry is therefore removed, provided that the file is locked.
-    pub fn append(mut self, entry: &Entry) -> Result<(), String> {
-        let separator = if self.needs_newline { "\n" } else { "" };
-        let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));
-        let length_before = self.file.metadata().map_err(error_with_path(&self.path))?.len();
-        let written = self.file.write_all(&self.format.encode(&line)).and_then(|()| self.file.sync_all());
+    /// Fails if the file would exceed a limit of its reader, or if the write or the flush fails. That error can
+    /// change the command's exit code, which the entry's verdict would contradict. The entry is therefore
+    /// removed, provided that the file is locked.
+    pub fn append(self, entry: &Entry) -> Result<(), String> {
+        let json = serde_json::to_string(entry).expect("all keys are strings");
+        self.append_line(&json).map_err(error_with_path(&self.path))
+    }
+
+    fn append_line(&self, json: &str) -> io::Result<()> {
+        let needs_newline = self.content.text.last().is_some_and(|byte| *byte != b'\n');
+        let separator = if needs_newline { "\n" } else { "" };
+        let line = format!("{separator}{json}\n");
+        let bytes = self.content.format.encode(&line);
+        let length_before = self.content.torn_at.unwrap_or(self.file.metadata()?.len());
+        check_line(self.content.next_line(), json.as_bytes())?;
+        FileKind::History.check_size((self.content.text.len() + line.len()) as u64)?;
+        FileKind::History.check_size(length_before + bytes.len() as u64)?;
+        if self.content.torn_at.is_some() {
+            // Without the flush, a second crash could leave a mixture of both appends.
+            self.file.set_len(length_before).and_then(|()| self.file.sync_all())?;
+            let path = self.path.display();
+            text::err(format_args!("warning: the last entry of {path} was incomplete, and was removed\n"));
+        }
+        let written = (&self.file).write_all(&bytes).and_then(|()| self.file.sync_all());
         // Without the lock, truncating could remove another writer's entry.
         if written.is_err() && self.is_locked {
             let _ = self.file.set_len(length_before);
         }
-        written.map_err(error_with_path(&self.path))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// An attempt at the same run as all other test entries. Tests identify it by `next_seed`. Its commit has
-    /// a multi-byte character and escapes, which truncation can split.
-    fn entry(verdict: &str, next_seed: u64) -> Entry {
-        let night = NightlyRun {
-            commit: Some("é\"\u{1}".into()),
-            verdict: verdict.into(),
-            next_seed,
-            ..NightlyRun::default()
-        };
-        Entry { night, run_id: Some("run".into()), ..Entry::default() }
-    }
-
-    fn next_seeds(history: History) -> Vec<u64> {
-        history.into_runs().iter().map(|night| night.next_seed).collect()
-    }
-
-    #[test]
-    fn appending_keeps_every_byte_wherever_the_last_entry_was_truncated() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let line = serde_json::to_vec(&entry("FAILED", 10)).unwrap();
-        for length in 0..=line.len() {
-            let before = [&line[..], b"\n", &line[..length]].concat();
-            fs::write(&file, &before).unwrap();
-            HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", 20)).unwrap();
-            assert!(fs::read(&file).unwrap().starts_with(&before));
-            // The second entry is read only if it was not truncated.
-            let expected: &[u64] = if length == line.len() { &[10, 10, 20] } else { &[10, 20] };
-            assert_eq!(next_seeds(History::read(file.path()).unwrap()), expected, "{length} bytes");
-        }
-    }
-
-    #[test]
-    fn concurrent_writers_each_see_all_earlier_entries() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        // Each writer stores the number of entries that it saw as its `next_seed`.
-        let append = |_, _: &u64| {
-            let writer = HistoryWriter::open(file.path()).unwrap();
-            let earlier_entries = writer.history.entries.len() as u64;
-            writer.append(&entry("PASSED", earlier_entries)).unwrap();
-        };
-        let threads = 8;
-        crate::runner::campaign::pool::run(threads, 0..64, append, |_, ()| ());
-        assert_eq!(next_seeds(History::read(file.path()).unwrap()), Vec::from_iter(0..64));
-    }
-
-    #[test]
-    fn a_later_attempt_supersedes_an_incomplete_one_but_never_a_failure() {
-        let mut history = History::default();
-        for (verdict, next_seed) in [("INCOMPLETE", 1), ("FAILED", 2), ("INCOMPLETE", 9), ("PASSED", 3)] {
-            history.push(entry(verdict, next_seed));
-        }
-        // The attempt that reached seed 2 replaces the incomplete one before it, and stays because it failed.
-        // The last attempt stopped at 3, so it does not replace the one that reached 9.
-        assert_eq!(next_seeds(history), [2, 9, 3]);
-    }
-
-    #[test]
-    fn entries_are_appended_in_the_encoding_of_the_file() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        // The byte order mark of UTF-16.
-        fs::write(&file, b"\xff\xfe").unwrap();
-        for seed in [1, 2] {
-            HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", seed)).unwrap();
-        }
-        assert_eq!(next_seeds(History::read(file.path()).unwrap()), [1, 2]);
-    }
-
-    /// An entry that is appended to a valid history is read back.
-    #[test]
-    fn fuzz_histories() {
-        let sample = include_str!("../../../tests/released/90409bd/history.jsonl");
-        let appended = serde_json::to_vec(&entry("PASSED", 77)).unwrap();
-        let parse = |bytes: &[u8]| History::parse(Path::new("history.jsonl"), bytes);
-        crate::input::fuzz::check(&[sample], |bytes| {
-            if parse(bytes).is_err() {
-                return false;
-            }
-            let longer = parse(&[bytes, b"\n", &appended].concat()).unwrap();
-            assert_eq!(next_seeds(longer).last(), Some(&77));
-            true
-        });
+        written
     }
 }
