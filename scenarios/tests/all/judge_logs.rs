@@ -118,6 +118,7 @@ fn ambiguous_or_damaged_input_is_an_error() {
         (LOG.replace("2000", "\"1970-01-01T00:00:02\""), "with an offset"),
         (LOG.replacen('{', "", 1), "line 1: not a JSON object"),
         (array.replace(']', ""), "no closing `]`"),
+        ("\n".repeat(2 << 20), "more than 1 MiB of blank lines"),
         (array.repeat(2), "text after the JSON array"),
         (array.replace("power", &one_mib_of_text), "record 2: the record length exceeds the limit of 1 MiB"),
         (LOG.replace("power", &one_mib_of_text), "line 2: the line length exceeds the limit of 1 MiB"),

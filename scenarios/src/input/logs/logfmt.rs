@@ -1,5 +1,6 @@
 //! Parses the fields of a logfmt line, such as `at_ms=1000 do=restart`.
 
+use super::offset_in;
 use super::record::Record;
 use logfmt_zerocopy::Logfmt;
 
@@ -41,11 +42,6 @@ pub fn parse(text: &str, is_field: impl Fn(&str) -> bool) -> (Record, Option<Str
         error = Some(UNCLOSED_QUOTE.to_owned());
     }
     (record, error)
-}
-
-/// The position of `value`, which is a slice of `text`. The parser does not report it.
-fn offset_in(text: &str, value: &str) -> usize {
-    value.as_ptr().addr() - text.as_ptr().addr()
 }
 
 fn is_quoted(text: &str, value: &str) -> bool {

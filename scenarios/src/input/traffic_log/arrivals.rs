@@ -3,12 +3,12 @@
 use super::Reading;
 use super::columns::{Columns, Field, Layout, NamedRow, is_value};
 use super::period::{self, Period};
-use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, PATTERN_ADVICE, Remarks, excerpt, quoted};
+use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, PATTERN_ADVICE, Remarks};
 use super::servers::{NGINX_TIMES, Server};
 use super::spreads;
 use super::time_format::{TIME_ADVICE, TimeFormat};
 use super::times::{self, DAY_US, Form, HOUR_US, SECOND_US};
-use crate::input::logs::{keywords, spellings};
+use crate::input::logs::{keywords, quoted, spellings};
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::internal::{first_of, measurement, simulated};
@@ -26,6 +26,10 @@ const LEAP_YEAR_US: i64 = 366 * DAY_US;
 
 /// A spreadsheet stores the dates from 2000 to 2050 as these numbers of days.
 const SPREADSHEET_DAYS: Range<i64> = 36_526..54_789;
+
+/// This many messages may lack a sender, or in a large log one in `MESSAGES_PER_MISSING_SENDER`.
+const FEW_MESSAGES: u64 = 5;
+const MESSAGES_PER_MISSING_SENDER: u64 = 1_000;
 
 /// A row whose time is not yet relative to the start of the log.
 pub struct TimedRow {
@@ -49,7 +53,7 @@ pub struct Arrivals {
     form: Option<Form>,
     /// The text of the previous time, and its value. Many rows of a busy log share it.
     last_time: Option<(String, (i64, Form))>,
-    /// The first row, and what was taken from it.
+    /// What was taken from the first row. The rest of it may hold a secret.
     example: String,
     /// The smallest unit in which a time is written, if that is a minute or more.
     coarse_unit_us: Option<i64>,
@@ -71,7 +75,7 @@ impl Arrivals {
     }
 
     /// Chooses the columns from the first rows.
-    pub fn learn_columns(&mut self, rows: &[NamedRow]) {
+    pub fn learn_columns(&mut self, rows: &[NamedRow<'_>]) {
         match self.server {
             Some(server) => self.columns.adopt(server, rows),
             None => self.remarks.row_counter = self.columns.learn(rows).map(|name| quoted(&name)),
@@ -106,19 +110,15 @@ impl Arrivals {
         !self.rows.is_empty()
     }
 
-    pub fn skip(&mut self, line: usize) {
-        self.remarks.skipped.push(line);
-    }
-
     /// Adds a row, or skips it if it has no time.
-    pub fn add(&mut self, line: usize, text: &str, values: &[String]) -> Result<(), String> {
+    pub fn add(&mut self, line: usize, values: &[String]) -> Result<(), String> {
         let value = |field| {
             let text = values.get(*self.layout.get(&field)?)?.as_str();
             is_value(text).then_some(text)
         };
         let [time, date, sender, size, class, amount] = Field::ALL.map(value);
         let Some(us) = time.map_or(Ok(None), |time| self.read_time(time, date))? else {
-            self.skip(line);
+            self.remarks.skipped.push(line);
             return Ok(());
         };
         let messages = match amount {
@@ -144,7 +144,9 @@ impl Arrivals {
             ));
         }
         if messages > 0 {
-            self.remarks.missing_senders += u64::from(sender.is_none());
+            if sender.is_none() {
+                self.remarks.missing_senders += messages;
+            }
             row.set_sender_number(self.sender_number(sender.unwrap_or_default())?);
             self.sent[row.sender_number() as usize].0 += messages;
             row.class = class.map(read_class).transpose()?;
@@ -154,8 +156,7 @@ impl Arrivals {
         if self.example.is_empty() {
             let [time, sender] = [time, sender].map(|value| value.map_or("none".to_owned(), quoted));
             let time = format!("{time}, read as {}", times::format(us, form));
-            let text = excerpt(text);
-            self.example = format!("  line {line:<4} {text}\n  time      {time}\n  sender    {sender}\n");
+            self.example = format!("  line      {line}\n  time      {time}\n  sender    {sender}\n");
         }
         // A curve of counts may start at any hour of its day.
         let is_curve = form == Form::TimeOfDay && amount.is_some();
@@ -276,6 +277,7 @@ impl Arrivals {
         self.select_period(form)?;
         self.check_span(form)?;
         self.review_columns(form);
+        self.review_senders();
         let mut log = Log::default();
         log.resolution = if has_counts {
             Resolution::Counts
@@ -306,6 +308,11 @@ impl Arrivals {
             let busiest = Vec::from_iter(self.sent.iter().take(3).map(describe));
             self.example += &format!("  busiest   {}\n", busiest.join(", "));
         }
+        if let Some((pattern, matches)) = &self.remarks.tried_pattern {
+            let matches = counted(*matches as u64, "line");
+            self.example +=
+                &format!("  pattern   '{pattern}'\n            matches {matches} at the start of the log\n");
+        }
         let has_columns = self.server.is_none() && self.columns.pattern.is_empty();
         let advice = if has_columns { "set traffic.columns=time=NAME,sender=NAME" } else { PATTERN_ADVICE };
         format!("{}  if wrong  {advice},\n            or {TIME_ADVICE}\n", self.example)
@@ -335,11 +342,6 @@ impl Arrivals {
                  {other} with traffic.time_format=ms."
             ));
         }
-        // The rows without a sender have the empty name.
-        if self.senders.len() == 1 && self.remarks.missing_senders > 0 {
-            self.remarks.missing_senders = 0;
-            self.unread_columns.extend(self.read_columns.remove(&Field::Sender));
-        }
         if self.remarks.has_grouped_time && self.rows.iter().all(|row| row.us < SECOND_US) {
             self.remarks.doubt(
                 "The log lasts less than a second. If the points in its times separate thousands, remove them.",
@@ -350,6 +352,23 @@ impl Arrivals {
         let counts = || rows.iter().map(|timed| timed.row.count);
         if rows.len() >= MIN_RISING_COUNTS && counts().is_sorted() && counts().next() < counts().next_back() {
             self.remarks.rising_counts = self.read_columns.get(&Field::Count).cloned();
+        }
+    }
+
+    /// Forgets all senders if more than a few messages have none, because those could come from any number of them.
+    fn review_senders(&mut self) {
+        let missing = self.remarks.missing_senders;
+        if missing <= FEW_MESSAGES.max(self.messages / MESSAGES_PER_MISSING_SENDER)
+            && 2 * missing < self.messages
+        {
+            return;
+        }
+        self.remarks.missing_senders = 0;
+        let Some(column) = self.read_columns.remove(&Field::Sender) else { return };
+        self.unread_columns.insert(column);
+        self.remarks.unknown_senders = Some(missing);
+        for timed in &mut self.rows {
+            timed.row.set_sender_number(0);
         }
     }
 

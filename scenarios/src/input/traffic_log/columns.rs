@@ -7,7 +7,8 @@ use super::time_format::TimeFormat;
 use super::{free_text, times};
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::{keywords, spellings};
-use regex_lite::Regex;
+use regex_lite::RegexBuilder;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a column can hold.
@@ -55,11 +56,15 @@ impl Field {
 /// A dashboard uses these for counts, for rates, or for either.
 const RATE_NAMES: [&str; 5] = ["value", "rate", "rate_per_s", "rps", "qps"];
 
+/// A search needs memory for each group in each state of the compiled pattern.
+const MAX_PATTERN_GROUPS: usize = 100;
+const MAX_COMPILED_PATTERN_BYTES: usize = 1 << 20;
+
 /// The index of the column of each field that a row has.
 pub type Layout = BTreeMap<Field, usize>;
 
 /// The names of a row's values, and those values.
-pub type NamedRow = (Vec<String>, Vec<String>);
+pub type NamedRow<'n> = (Cow<'n, [String]>, Vec<String>);
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Columns {
@@ -100,7 +105,14 @@ impl Columns {
     }
 
     pub fn set_pattern(&mut self, pattern: String) -> Result<(), String> {
-        let regex = Regex::new(&pattern).map_err(|cause| format!("invalid regular expression: {cause}"))?;
+        let regex = RegexBuilder::new(&pattern).size_limit(MAX_COMPILED_PATTERN_BYTES).build();
+        let regex = regex.map_err(|cause| format!("invalid regular expression: {cause}"))?;
+        // The whole match counts as a group.
+        if regex.captures_len() > 1 + MAX_PATTERN_GROUPS {
+            return Err(format!(
+                "it may have {MAX_PATTERN_GROUPS} groups; write the unnamed ones as (?:...)"
+            ));
+        }
         for group in regex.capture_names().flatten() {
             let field = Field::ALL.into_iter().find(|field| field.name() == group);
             let unknown = || format!("the group `{group}` is not time, date, sender, size, class or count");
@@ -149,7 +161,7 @@ impl Columns {
     }
 
     /// Names the remaining fields as `server` does, with the best columns that the first `rows` have.
-    pub(super) fn adopt(&mut self, server: &Server, rows: &[NamedRow]) {
+    pub(super) fn adopt(&mut self, server: &Server, rows: &[NamedRow<'_>]) {
         let exists = |column: &&str| rows.iter().any(|(names, _)| names.iter().any(|name| name == column));
         for field in Field::ALL {
             let column = server.columns_of(field).iter().copied().find(exists).unwrap_or_default();
@@ -159,7 +171,7 @@ impl Columns {
 
     /// Corrects the guesses from names by the first `rows`. Returns the column that is no count because it
     /// numbers the rows, if there is one.
-    pub(super) fn learn(&mut self, rows: &[NamedRow]) -> Option<String> {
+    pub(super) fn learn(&mut self, rows: &[NamedRow<'_>]) -> Option<String> {
         let mut values_by_name = BTreeMap::<&str, Vec<&str>>::new();
         for (name, value) in rows.iter().flat_map(|(names, values)| names.iter().zip(values)) {
             values_by_name.entry(name).or_default().push(value);

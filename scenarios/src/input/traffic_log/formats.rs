@@ -3,13 +3,15 @@
 
 use super::columns::{Columns, Field, NamedRow};
 use super::free_text::{self, ANY_SERVER, FreeText};
-use super::lines::Line;
-use super::servers::{LINE_FORMATS, LineFormat, RECORD_SERVERS, Server, W3C};
-use super::table::Table;
+use super::remarks::PATTERN_ADVICE;
+use super::servers::{self, LINE_FORMATS, LineFormat, RECORD_SERVERS, Server, W3C};
+use super::table::TimedTable;
+use super::time_format::TIME_ADVICE;
+use crate::input::logs::lines::Line;
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::record::Record;
-use crate::input::logs::splitter::DELIMITERS;
-use crate::input::logs::{keywords, logfmt};
+use crate::input::logs::table::{DELIMITERS, SPACES, joined_header};
+use crate::input::logs::{keywords, logfmt, spellings};
 use regex_lite::Regex;
 use serde_json::Value;
 
@@ -18,6 +20,9 @@ const MAX_DOUBTFUL_LINES: usize = 10;
 
 /// A header is below at most this many lines with a timestamp. Trying every line of a log as one is slow.
 const MAX_TIMED_TITLES: usize = 50;
+
+/// A header ends within this much text. Comparing every word of a log with the usual names is slow.
+const MAX_HEADER_END_BYTES: usize = 64 << 10;
 
 /// A known format is an accident if the general rule reads this many times as many lines.
 const GENERAL_RULE_FACTOR: usize = 10;
@@ -30,13 +35,30 @@ pub enum Format {
     Logfmt,
     /// Only a time in each line.
     Times,
-    Table(Table),
+    Table(TimedTable),
     FreeText(FreeText),
     Pattern(Regex),
 }
 
 /// Chooses the format of the first lines of a log. Also returns the number of lines above its header.
-pub fn choose(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
+pub fn choose(sample: &[Line], columns: &mut Columns) -> Result<(Format, usize), String> {
+    columns.find_positions(&sample[0].text);
+    let Some((format, titles)) = most_likely(sample, columns) else {
+        return Err(format!(
+            "line {}: found no time in the log.\n  \
+             For a table, give the columns by name or position, as in traffic.columns=time=1,sender=2.\n  \
+             If a column holds the number of messages, give it as the count, as in traffic.columns=time=1,count=2.\n  \
+             For other lines, {PATTERN_ADVICE}.\n  For unusual times, {TIME_ADVICE}.",
+            sample[0].number,
+        ));
+    };
+    if !matches!(format, Format::Table(_) | Format::Times) {
+        columns.positions.clear();
+    }
+    Ok((format, titles))
+}
+
+fn most_likely(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
     if !columns.pattern.is_empty() {
         return Some((Format::Pattern(Regex::new(&columns.pattern).expect("it was checked")), 0));
     }
@@ -76,7 +98,7 @@ fn choose_known(sample: &[Line], columns: &Columns) -> (Option<(Format, usize)>,
     let mut best = None;
     let mut most_rows = 0;
     let mut first_candidate = sample.len();
-    for mut format in servers.chain([Format::Json, Format::Logfmt, Format::Times]) {
+    for format in servers.chain([Format::Json, Format::Logfmt, Format::Times]) {
         let rows = (0..sample.len()).filter(|index| format.is_row(&sample[*index].text, columns));
         let rows = Vec::from_iter(rows);
         first_candidate = first_candidate.min(*rows.first().unwrap_or(&sample.len()));
@@ -86,30 +108,43 @@ fn choose_known(sample: &[Line], columns: &Columns) -> (Option<(Format, usize)>,
         }
     }
     let mut timestamps = 0;
-    for index in 0..sample.len() {
-        timestamps += usize::from(free_text::has_timestamp(&sample[index].text));
+    let mut bytes = 0;
+    for (index, line) in sample.iter().enumerate() {
+        timestamps += usize::from(free_text::has_timestamp(&line.text));
+        let (header, further_lines) = joined_header(&line.text, sample[index + 1..].iter().cloned());
+        bytes += header.len();
         if most_rows == sample.len()
             || index > first_candidate + MAX_DOUBTFUL_LINES
             || timestamps > MAX_TIMED_TITLES
+            || bytes > MAX_HEADER_END_BYTES
         {
             break;
         }
-        let (header, header_lines) = header_at(&sample[index..]);
-        for mut table in Table::candidates(&header, columns) {
-            if table.is_w3c {
-                return (Some((Format::Table(table), index)), sample.len());
+        for mut timed in TimedTable::candidates(&header, columns) {
+            if timed.is_w3c {
+                return (Some((Format::Table(timed), index)), sample.len());
             }
             first_candidate = first_candidate.min(index);
-            table.uses_quotes = sample[index..].iter().any(|line| table.has_quoted_cell(&line.text));
-            let below = table.rows(&sample[index + header_lines..]);
-            let timed = below.iter().filter(|(row, _)| table.has_time(row));
+            let table = &mut timed.table;
+            let has_quoted_cell =
+                |row: &str| row.contains('"') && table.cells(row) != table.literal_cells(row);
+            table.trusts_quotes = sample[index..].iter().any(|line| has_quoted_cell(&line.text));
+            let has_number =
+                table.delimiter == SPACES && table.header.iter().any(|name| spellings::is_digits(name));
+            let below = &sample[index + 1 + further_lines..];
+            let timed_lines: usize =
+                timed.rows(below).iter().filter(|(row, _)| timed.has_time(row)).map(|(_, lines)| lines).sum();
+            // An event such as `Received 5 bytes` has the usual names too, but no column of times below it.
+            if has_number && 2 * timed_lines <= below.len() {
+                continue;
+            }
             // The header counts too, so that invalid times below it are reported as such.
-            let rows = header_lines + timed.map(|(_, lines)| lines).sum::<usize>();
+            let rows = 1 + further_lines + timed_lines;
             // A title such as `Requests by time` explains the same rows as the header below it.
             let follows_title = matches!(best, Some((Format::Table(_), title)) if title < index);
             if rows > most_rows || (rows == most_rows && follows_title) {
                 most_rows = rows;
-                best = Some((Format::Table(table), index));
+                best = Some((Format::Table(timed), index));
             }
         }
     }
@@ -117,26 +152,8 @@ fn choose_known(sample: &[Line], columns: &Columns) -> (Option<(Format, usize)>,
     (best, most_rows - header_lines)
 }
 
-/// The first of `lines`, joined with those that its quoted names span, and the number of all these.
-fn header_at(lines: &[Line]) -> (String, usize) {
-    let first = &lines[0].text;
-    let mut cells = first.split(DELIMITERS);
-    if !cells.any(|cell| cell.starts_with('"')) {
-        return (first.clone(), 1);
-    }
-    let mut header = String::new();
-    for (index, line) in lines.iter().take(MAX_DOUBTFUL_LINES).enumerate() {
-        header += &line.text;
-        if header.matches('"').count().is_multiple_of(2) {
-            return (header, index + 1);
-        }
-        header.push(' ');
-    }
-    (first.clone(), 1)
-}
-
 impl Format {
-    fn is_row(&mut self, line: &str, columns: &Columns) -> bool {
+    fn is_row(&self, line: &str, columns: &Columns) -> bool {
         let is_time = |text: &str| columns.time_format.is_time(text);
         let has_time = |pairs: Pairs| {
             let by_path =
@@ -178,8 +195,54 @@ impl Format {
         }
     }
 
+    pub fn is_directive(&self, line: &str) -> bool {
+        line.starts_with('#')
+            && matches!(self, Self::Table(TimedTable { is_w3c: true, .. }) | Self::FreeText(_))
+    }
+
+    /// The names and values of a row. Both are empty for other text. `None` for a header.
+    pub fn split(
+        &self,
+        row: &str,
+        columns: &Columns,
+        server: Option<&Server>,
+    ) -> Result<Option<NamedRow<'_>>, String> {
+        if self.is_directive(row) {
+            return Ok(None);
+        }
+        let owned = |words: &[&str]| Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
+        let (names, values) = match self {
+            Self::Table(timed) => {
+                return Ok(timed.values(row)?.map(|cells| ((&timed.table.header).into(), cells)));
+            }
+            Self::Server(format) => {
+                (owned(format.server.marks), owned(&(format.split)(row).unwrap_or_default()))
+            }
+            Self::FreeText(text) => {
+                (owned(ANY_SERVER.marks), text.values(row).map(|values| owned(&values)).unwrap_or_default())
+            }
+            Self::Pattern(pattern) => {
+                let groups = Vec::from_iter(pattern.capture_names().flatten());
+                let found = pattern.captures(row);
+                let value = |group: &&str| Some(found.as_ref()?.name(group)?.as_str().trim().to_owned());
+                (owned(&groups), groups.iter().map(|group| value(group).unwrap_or_default()).collect())
+            }
+            Self::Times => (owned(&[Field::Time.name()]), owned(&[row.trim()])),
+            Self::Json | Self::Logfmt => {
+                let pairs = self.pairs(row, columns)?;
+                let named = columns.named().map(|(_, path)| path);
+                match server {
+                    Some(server) if !server.has_logged(&pairs) => Default::default(),
+                    Some(server) => flatten(pairs, named.chain(server.columns())).map(without_port).unzip(),
+                    None => flatten(pairs, named).unzip(),
+                }
+            }
+        };
+        Ok(Some((names.into(), values)))
+    }
+
     /// The fields of JSON or logfmt. Other text has none.
-    pub fn pairs(&self, line: &str, columns: &Columns) -> Result<Pairs, String> {
+    fn pairs(&self, line: &str, columns: &Columns) -> Result<Pairs, String> {
         let may_be_json = matches!(self, Self::Json) || line.starts_with('{');
         if may_be_json && let Some(pairs) = json(line) {
             return Ok(pairs);
@@ -204,7 +267,10 @@ fn server_of(pairs: &Pairs) -> Option<&'static Server> {
 }
 
 /// The names and values of a record, with the nested values at `paths`.
-pub fn flatten<'p>(mut pairs: Pairs, paths: impl Iterator<Item = &'p str>) -> NamedRow {
+fn flatten<'p>(
+    mut pairs: Pairs,
+    paths: impl Iterator<Item = &'p str>,
+) -> impl Iterator<Item = (String, String)> {
     for path in paths.filter(|path| path.contains('.')) {
         if let Some(value) = mapping::value_at(path, &pairs).cloned() {
             pairs.retain(|(name, _)| !keywords::is_same(name, path));
@@ -213,7 +279,16 @@ pub fn flatten<'p>(mut pairs: Pairs, paths: impl Iterator<Item = &'p str>) -> Na
     }
     // An object such as the `source` of a log statement is no sender.
     pairs.retain(|(_, value)| !value.is_object());
-    pairs.into_iter().map(|(name, value)| (name, text_of(value))).unzip()
+    pairs.into_iter().map(|(name, value)| (name, text_of(value)))
+}
+
+fn without_port((name, mut value): (String, String)) -> (String, String) {
+    if servers::WITH_PORT.contains(&name.as_str())
+        && let Some(host) = servers::without_port(&value)
+    {
+        value.truncate(host.len());
+    }
+    (name, value)
 }
 
 pub fn text_of(value: Value) -> String {

@@ -1,15 +1,16 @@
 //! The rule for lines of no known format: take the first timestamp, and the first address after it.
 
 use super::columns::Field;
-use super::lines::Line;
-use super::remarks::{MAX_LISTED, quoted};
+use super::remarks::{MAX_LISTED, Remarks};
 use super::servers::{Server, without_port};
 use super::time_format::TimeFormat;
 use super::times::{self, Form};
-use crate::input::logs::spellings;
+use crate::input::logs::lines::Line;
+use crate::input::logs::{offset_in, quoted, spellings};
 use groundhog_reports::internal::first_of;
 use jiff::fmt::strtime::BrokenDownTime;
 use regex_lite::{Regex, escape};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -28,6 +29,9 @@ const MAX_DATE_WORDS: usize = 4;
 
 /// The most words after a clock that belong to it, as in `PM UTC`.
 const MAX_ZONE_WORDS: usize = 2;
+
+/// A pattern that matches fewer lines than one in this many selects an exception, such as the start of the server.
+const LINES_PER_MATCH: usize = 100;
 
 struct Timestamp {
     span: Range<usize>,
@@ -67,29 +71,48 @@ impl FreeText {
         })
     }
 
-    /// A warning if these lines seem to record different events, because different words precede their addresses.
-    pub fn doubt(&self, lines: &[String]) -> Option<String> {
+    /// Warns if these lines seem to record different events, because different words precede their addresses.
+    pub fn review(&self, lines: &[String], remarks: &mut Remarks) {
         let label_at_end = Regex::new(r"\b[a-zA-Z]+[ =:]+$").expect("it is valid");
         let mut labels = BTreeMap::<&str, usize>::new();
-        let mut first = None;
+        let mut labelled = Vec::new();
         for line in lines {
             let Some([time, address]) = self.values(line) else { continue };
-            let before = if address.is_empty() { "" } else { &line[..span_of(address, line).start] };
+            let before = if address.is_empty() { "" } else { &line[..offset_in(line, address)] };
             let label = label_at_end.find(before).map(|label| label.as_str());
             *labels.entry(label.unwrap_or_default()).or_default() += 1;
-            first = first.or(label.map(|label| (time, label)));
+            labelled.extend(label.map(|label| (time, label)));
         }
-        let (Some((time, label)), 2..) = (first, labels.len()) else { return None };
+        let most_common = labelled.into_iter().min_by_key(|(_, label)| Reverse(labels[label]));
+        let (Some((time, label)), 2..) = (most_common, labels.len()) else { return };
         let name = |label: &str| if label.is_empty() { "no label".to_owned() } else { quoted(label.trim()) };
         let shapes = Vec::from_iter(labels.iter().map(|(label, rows)| format!("{} in {rows}", name(label))));
-        let time = Regex::new(r"\w+").expect("it is valid").replace_all(&escape(time), r"\w+").into_owned();
-        let pattern = format!(r"(?<time>{time}).*\b{label}(?<sender>[\d.]{{7,}}|\S*:\S*:\S*)");
-        Some(format!(
+        remarks.doubt(&format!(
             "The addresses come from lines of different shapes: they follow {} of the log's first lines. If only some \
-             are messages, set traffic.pattern to '{}'",
+             are messages, select them with traffic.pattern.",
             first_of(&shapes, MAX_LISTED),
-            Vec::from_iter(pattern.split_whitespace()).join(r"\s+")
-        ))
+        ));
+        let time = Regex::new(r"\w+").expect("it is valid").replace_all(&escape(time), r"\w+").into_owned();
+        let pattern = format!(r"(?<time>{time}).*\b{label}(?<sender>[\d.]{{6,}}\d|\S*:\S*:\S*)");
+        let pattern = Vec::from_iter(pattern.split_whitespace()).join(r"\s+");
+        let matches =
+            self.try_pattern(&pattern, lines).filter(|matches| matches * LINES_PER_MATCH >= lines.len());
+        remarks.tried_pattern = matches.map(|matches| (pattern, matches));
+    }
+
+    /// The number of `lines` that `pattern` matches, or `None` if it takes a wrong time or no address from one.
+    fn try_pattern(&self, pattern: &str, lines: &[String]) -> Option<usize> {
+        let pattern = Regex::new(pattern).ok()?;
+        let mut matches = 0;
+        for line in lines {
+            let Some(found) = pattern.captures(line) else { continue };
+            let [time, _] = self.values(line)?;
+            if found["time"] != *time || found["sender"].parse::<IpAddr>().is_err() {
+                return None;
+            }
+            matches += 1;
+        }
+        Some(matches)
     }
 }
 
@@ -117,7 +140,7 @@ fn timestamp(line: &str, format: &TimeFormat) -> Option<Timestamp> {
 }
 
 fn span_of(word: &str, line: &str) -> Range<usize> {
-    let start = word.as_ptr().addr() - line.as_ptr().addr();
+    let start = offset_in(line, word);
     start..start + word.len()
 }
 

@@ -1,11 +1,11 @@
 //! Finds the time and the sender of JSON records by their values, if their names are not the usual ones.
 
 use super::columns::{Columns, Field};
-use super::remarks::{MAX_LISTED, Remarks, quoted};
+use super::remarks::{MAX_LISTED, Remarks};
 use super::times::{self, Form};
 use super::{formats, free_text};
 use crate::input::logs::mapping::{self, Pairs};
-use crate::input::logs::spellings;
+use crate::input::logs::{quoted, spellings};
 use groundhog_reports::internal::first_of;
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Reads the file of `traffic.log`.
 //!
-//! [`reader`] splits it into rows of named values, [`columns`] finds the values that matter, and [`arrivals`]
+//! [`rows`] splits it into rows of named values, [`columns`] finds the values that matter, and [`arrivals`]
 //! turns them into a [`Log`].
 
 mod arrivals;
@@ -8,10 +8,10 @@ mod columns;
 mod formats;
 mod free_text;
 mod json_fields;
-mod lines;
+mod limits;
 mod period;
-mod reader;
 mod remarks;
+mod rows;
 mod servers;
 mod spreads;
 mod table;
@@ -84,6 +84,6 @@ pub fn is_doubtful(scenario: &Scenario) -> bool {
     !doubts(scenario).is_empty()
 }
 
-fn parse(input: impl std::io::Read, columns: &Columns, period: &Period) -> Result<Reading, String> {
-    reader::read(input, columns, period)?.finish()
+fn parse(mut input: impl std::io::Read, columns: &Columns, period: &Period) -> Result<Reading, String> {
+    rows::read(&mut input, columns, period)?.finish()
 }

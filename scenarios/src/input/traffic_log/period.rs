@@ -1,8 +1,9 @@
 //! Selects a part of a traffic log by `traffic.period`, and finds the stray times that call for one.
 
 use super::arrivals::TimedRow;
-use super::remarks::{MAX_LISTED, quoted};
+use super::remarks::MAX_LISTED;
 use super::times::{self, Form, HOUR_US, SECOND_US};
+use crate::input::logs::quoted;
 use groundhog_reports::internal::first_of;
 use groundhog_sim::internal::words::counted;
 use std::ops::Range;

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 pub const MAX_LISTED: usize = 5;
 
-pub const PATTERN_ADVICE: &str = r"set traffic.pattern, such as '^(?<time>\S+ \S+) .*user=(?<sender>\S+)'";
+pub const PATTERN_ADVICE: &str = "set traffic.pattern, with the groups `time` and `sender`";
 
 /// The end of summer time moves a clock back by an hour, less the gap between two rows. A server writes its
 /// rows slightly out of order, which can add to it.
@@ -35,7 +35,12 @@ pub struct Remarks {
     pub has_grouped_time: bool,
     pub clamped_sizes: u64,
     pub missing_counts: u64,
+    /// The number of messages without a sender, if they are few.
     pub missing_senders: u64,
+    /// Their number, if they are so many that no sender is used.
+    pub unknown_senders: Option<u64>,
+    /// A value for `traffic.pattern`, and the number of the first lines that it reads.
+    pub tried_pattern: Option<(String, usize)>,
     /// The column that would be the count, but numbers the rows.
     pub row_counter: Option<String>,
     /// The column of the counts, if they only rise.
@@ -53,15 +58,6 @@ struct Steps {
     /// The line of the first step that could be a change of the clock.
     clock_change: Option<usize>,
     first_long: Option<usize>,
-}
-
-pub fn quoted(text: &str) -> String {
-    format!("`{:.80}`", text.escape_debug().to_string())
-}
-
-/// The start of a line. Its quotes and spaces stay as they are, because a pattern must match them.
-pub fn excerpt(line: &str) -> String {
-    format!("{line:.200}").replace(|next: char| next.is_control() && next != '\t', "\u{fffd}")
 }
 
 impl Remarks {
@@ -113,7 +109,12 @@ impl Remarks {
             text += &format!(" {column} numbers the rows, so each is one message.");
         }
         if self.missing_senders > 0 {
-            text += &format!(" Took {} without a sender as from one.", counted(self.missing_senders, "row"));
+            text +=
+                &format!(" Took {} without a sender as from one.", counted(self.missing_senders, "message"));
+        }
+        if let Some(missing) = self.unknown_senders {
+            text +=
+                &format!(" Found no sender for {}, so the senders are unknown.", counted(missing, "message"));
         }
         if self.missing_counts > 0 {
             text += &format!(" Took {} as 0.", counted(self.missing_counts, "missing count"));

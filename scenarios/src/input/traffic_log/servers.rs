@@ -4,10 +4,10 @@
 //! A client chooses its path, user agent and user name, so nothing here depends on their content.
 
 use super::columns::Field;
-use super::table::words;
 use super::times;
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::spellings;
+use crate::input::logs::table::words;
 
 /// The columns in which a server logs a request.
 pub struct Server {

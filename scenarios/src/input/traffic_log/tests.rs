@@ -193,6 +193,8 @@ fn a_pattern_reads_each_group_and_counts_the_other_lines() {
 fn a_stated_format_that_does_not_fit_is_refused() {
     for (pattern, time_format, expected) in [
         ("(?<time>", "", "invalid regular expression"),
+        (&format!("(?<time>.){}", "(a)?".repeat(100)), "", "it may have 100 groups"),
+        (&format!("(?<time>.){}", "(a)?".repeat(20_000)), "", "exceeded size limit"),
         ("(?<sender>a)", "", "it needs a group for the time"),
         ("(?<time>.)(?<user>.)", "", "the group `user` is not time"),
         ("(?<time>never)", "", "check traffic.columns, traffic.pattern"),
@@ -212,14 +214,82 @@ fn a_guess_is_shown_and_its_warning_has_a_pattern_that_works() {
         _ => format!("Jan  5 08:00:{:02} reply is 10.1.0.{index}", index / 2),
     });
     let Reading { example, doubts, .. } = read_stated(&text, "", "").unwrap();
-    let shown = "  line 2    Jan  5 08:00:00 query from 10.0.0.0\n  time      `Jan  5 08:00:00`, read as Jan 05 08:00:00\n  \
+    let shown = "  line      2\n  time      `Jan  5 08:00:00`, read as Jan 05 08:00:00\n  \
                  sender    `10.0.0.0`\n  busiest   `10.0.0.0` with 25, `10.0.0.2` with 25, `10.1.0.1` with 1\n  \
-                 if wrong  set traffic.pattern";
-    assert!(example.starts_with(shown), "{example}");
-    let pattern = doubts.rsplit('\'').nth(1).expect(&doubts);
+                 pattern   '";
+    assert!(example.starts_with(shown) && example.contains("matches 50 lines"), "{example}");
+    assert!(doubts.contains("lines of different shapes"), "{doubts}");
+    let pattern = example.split('\'').nth(1).expect(&example);
     let log = read_stated(&text, pattern, "").unwrap().log;
     assert_eq!((log.messages, log.senders), (50, Some(2)));
     assert_eq!(read_stated(&text.replace(" is ", " from "), "", "").unwrap().doubts, "");
+}
+
+#[test]
+fn a_pattern_is_suggested_only_if_it_reads_the_log() {
+    // The label of a single line at the start would select only that line.
+    let rare_label =
+        lines("12:00:00.0 listening on 127.0.0.1", |index| format!("12:00:01.{index} app@10.0.0.1:5"));
+    // The pattern would take the port for a part of the address.
+    let dotted_port =
+        lines("", |index| format!("12:00:01.{index} {} 10.0.0.1.80", ["from", "to"][index as usize % 2]));
+    for text in [rare_label, dotted_port] {
+        let Reading { example, doubts, .. } = read_stated(&text, "", "").unwrap();
+        assert!(doubts.contains("different shapes"), "{doubts}");
+        assert!(!(example + &doubts).contains("(?<"), "{text}");
+    }
+}
+
+#[test]
+fn only_what_was_taken_from_a_line_is_shown() {
+    let reading = read_stated("2026-01-31T12:00:00Z 10.0.0.1 GET /?key=secret", "", "").unwrap();
+    assert!(!format!("{reading:?}").contains("secret"), "{reading:?}");
+    assert!(!read("GET /?key=secret", "").unwrap_err().contains("secret"));
+}
+
+#[test]
+fn the_senders_are_unknown_if_more_than_a_few_messages_have_none() {
+    let missing = |rows: u64| {
+        lines("time,ip", |index| {
+            format!("{index},{}", if index < rows { "-".to_owned() } else { index.to_string() })
+        })
+    };
+    let joined_addresses = lines("2026-03-02 09:00:00 UTC::@:[70]:LOG: listening on \"0.0.0.0\"", |index| {
+        format!("2026-03-02 09:00:01 UTC:10.0.0.{index}(4000):app@shop:[71]:LOG: statement: END;")
+    });
+    for text in [missing(6), joined_addresses, "time,ip,count\n0,a,9\n1,b,9\n2,,9\n3,,0".to_owned()] {
+        let (log, summary) = read(&text, "").unwrap();
+        assert!(summary.contains("so the senders are unknown"), "{summary}");
+        assert_eq!(log, read(&text, "sender=").unwrap().0);
+    }
+    assert_eq!(read(&missing(5), "").unwrap().0.senders, Some(96));
+}
+
+#[test]
+fn an_event_with_the_name_of_a_column_is_no_header() {
+    let events = ["Closing block b1 after a long wait on the disk", "Received 6710 bytes from /10.0.0.1"];
+    let text = lines("", |index| format!("260302 09{:02}15 INFO {}", index / 2, events[index as usize % 2]));
+    assert!(read(&text, "").unwrap_err().starts_with("line 2: found no time"));
+    assert_eq!(read_stated(&text, "", "%y%m%d %H%M%S").unwrap().log.messages, 100);
+}
+
+/// Yields one byte per read, as a slow pipe may.
+struct Trickle<'t>(&'t [u8]);
+
+impl std::io::Read for Trickle<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        self.0.read(&mut buffer[..1])
+    }
+}
+
+#[test]
+fn the_size_of_a_read_does_not_matter() {
+    let others = [("[{\"t\":-1.5e0,\"a\":{}} , {\"t\":2}]", ""), ("time\r1\r2\r", "")];
+    for (text, columns) in SAMPLES.into_iter().chain(others) {
+        let trickled = parse(Trickle(text.as_bytes()), &Columns::parse(columns).unwrap(), &Period::default());
+        let Reading { log, summary, doubts, .. } = trickled.expect(text);
+        assert_eq!((log, summary + &doubts), read(text, columns).unwrap());
+    }
 }
 
 #[test]
@@ -290,7 +360,7 @@ fn the_values_of_a_column_outweigh_its_name() {
         (lines("", |index| format!(r#"{{"t":{index},"a":{{"b":"::1"}}}}"#)), 100, None, "addresses in `a.b`"),
         (lines("", rare_count), 100, None, "ignored `count`"),
         (lines("time,user", |index| format!("{index},")), 100, None, "ignored `user`"),
-        (lines("time,user\n0,a", |index| format!("{index},")), 101, Some(2), "100 rows without a sender"),
+        (lines("time,user\n0,", |index| format!("{index},a")), 101, Some(2), "1 message without a sender"),
     ] {
         let (log, summary) = read(&text, "").unwrap();
         assert_eq!((log.messages, log.senders), (messages, senders), "{summary}");
@@ -411,6 +481,39 @@ fn an_ambiguous_or_oversized_log_is_refused_with_its_line_and_cause() {
         assert!(error.starts_with(expected) && error.contains("traffic."), "{error}");
     }
     assert!(read("time\n1", "sender=who").unwrap_err().starts_with("it has no column `who`, only `time`;"));
+}
+
+#[test]
+fn a_log_beyond_a_limit_is_refused() {
+    let wide_row = format!("1,{}\n", "a".repeat(1 << 20));
+    for (text, expected) in [
+        (format!("time,ip\n{wide_row}"), "line 2: the line length exceeds the limit of 1 MiB"),
+        (format!("time,ip\n{}{wide_row}", "0,a\n".repeat(3_000)), "line 3002: the line length"),
+        (format!("time\n1\n{}", "        \n".repeat(1 << 17)), "more than 1 MiB of blank lines"),
+        (
+            format!("[{}]", "{\"t\":1,\"a\":[{},{},{},{}]},".repeat(6_000_001)),
+            "512 MiB and 30,000,000 objects",
+        ),
+        (("a ".repeat(40_000) + "\n").repeat(2), "found no time"),
+        ("[{\"t\":1},\n{\"t\":2},".to_owned(), "line 2: the JSON array has no closing `]`"),
+    ] {
+        let error = read(&text, "").unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn ten_million_messages_leave_room_for_other_lines() {
+    let allows = |last_line: usize, bytes_read: u64| {
+        let mut input = std::io::empty();
+        let mut lines = crate::input::logs::lines::Lines::new(&mut input);
+        lines.number = last_line + 1;
+        lines.bytes_read = bytes_read;
+        limits::check_progress(&lines).is_ok()
+    };
+    assert!(allows(20_000_000, 16 << 30));
+    assert!(!allows(20_000_001, 0));
+    assert!(!allows(1, 17 << 30));
 }
 
 #[test]

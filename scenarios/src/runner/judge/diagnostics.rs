@@ -6,6 +6,7 @@
 use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
 use super::fields::{Fields, NearMiss};
+use crate::input::logs::quoted;
 use groundhog_reports::Exit;
 use groundhog_sim::internal::words::{count, counted};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,8 +72,8 @@ pub struct Diagnostics {
     pub unknown_verdicts: Occurrences<String>,
     /// Rows with fewer cells than their header.
     pub short_rows: Occurrences<()>,
-    /// The first position at which NUL bytes were skipped.
-    pub nul_bytes_at: Option<u64>,
+    /// The first line before which NUL bytes were skipped.
+    pub nul_bytes_at: Option<usize>,
     /// Records whose time is before that of the previous one, with the difference in milliseconds.
     pub backward_steps: Occurrences<u64>,
     /// Where and why reading stopped early.
@@ -205,11 +206,8 @@ impl Diagnostics {
             let rows = counted(self.short_rows.count, "short row");
             notes.push(format!("took the missing last cells of {rows} as empty, first line {position}"));
         }
-        if let Some(position) = self.nul_bytes_at {
-            let noun = self.position_noun;
-            notes.push(format!(
-                "skipped NUL bytes, first before {noun} {position}; records may be missing there"
-            ));
+        if let Some(line) = self.nul_bytes_at {
+            notes.push(format!("skipped NUL bytes, first before line {line}; records may be missing there"));
         }
         if !self.extra_fields.is_empty() {
             let names = list_names(self.extra_fields.iter());
@@ -343,9 +341,4 @@ fn list_names<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
     let more = if names.len() > MAX_LISTED { " and others" } else { "" };
     let listed: Vec<String> = names.take(MAX_LISTED).map(|name| quoted(name)).collect();
     listed.join(", ") + more
-}
-
-/// Text from the log, shortened and on one line.
-pub fn quoted(text: &str) -> String {
-    format!("`{:.80}`", text.escape_debug().to_string())
 }

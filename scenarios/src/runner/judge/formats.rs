@@ -4,20 +4,23 @@
 //! lines are its rows. A comment that names both is the header only if a row follows that it describes. In any
 //! other log, each line is searched for a record.
 
-use super::diagnostics::missing_field_hint;
+use super::diagnostics::{Diagnostics, missing_field_hint};
 use super::schema::Schema;
 use super::search::{Found, Search, is_blank_or_comment};
-use super::table::{self, Table};
+use super::table::{self, ActionTable};
+use crate::input::logs::lines::Line;
+use crate::input::logs::reader::Reader;
 use crate::input::logs::record::Record;
-use crate::input::logs::splitter::{DELIMITERS, Splitter};
+use crate::input::logs::table::{DELIMITERS, joined_header};
+use std::io::Read;
 
 const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 
 const MISPLACED_QUOTES: &str = "the header's quotes are misplaced: a cell must have its own double quotes, with no \
     space around them, or none; a whole row must not be quoted";
 
-/// A title with a stray quote must not hold back the rest of the log.
-const MAX_HEADER_LINES: usize = 20;
+const MAY_BE_CUT: &str = "the last row has fewer cells than the header and no line ending, so it may be cut off; \
+    if it is whole, end it with a line break";
 
 /// One item of a log.
 pub enum Item {
@@ -28,24 +31,31 @@ pub enum Item {
     Title,
     /// Any other line without a record.
     Unrelated,
-    /// A line that is not counted: a blank line, a comment or a table's header.
+    /// A line that is not counted: an empty row, a comment or a table's header.
     Blank,
 }
 
 /// Classifies lines, and remembers what earlier lines have shown about the log.
-pub struct LineFormats<'a> {
+pub struct Items<'a> {
+    pub reader: Reader<'a>,
+    /// The line or record number of the latest item or error, from 1.
+    pub position: u64,
+    objects: u64,
     schema: &'a Schema<'a>,
-    pub search: Search<'a>,
+    search: Search<'a>,
     /// Present once a table's header has been read.
-    table: Option<Table>,
+    table: Option<ActionTable<'a>>,
     /// The readings of the latest comment that may be a header.
-    commented_headers: Vec<Table>,
+    commented_headers: Vec<ActionTable<'a>>,
     has_records: bool,
 }
 
-impl<'a> LineFormats<'a> {
-    pub const fn new(schema: &'a Schema<'a>) -> Self {
+impl<'a> Items<'a> {
+    pub fn new(input: &'a mut dyn Read, schema: &'a Schema<'a>) -> Self {
         Self {
+            reader: Reader::new(input),
+            position: 0,
+            objects: 0,
             schema,
             search: Search::new(schema),
             table: None,
@@ -54,46 +64,42 @@ impl<'a> LineFormats<'a> {
         }
     }
 
-    /// Whether a record or a table header has been read. The log is then known to be read line by line, and
-    /// not as one JSON array or as indented objects.
-    pub const fn is_line_based(&self) -> bool {
-        self.has_records || self.table.is_some()
+    /// What [`Self::position`] counts. A whole array can be on one line, so line numbers would not identify
+    /// its records.
+    pub fn position_noun(&self) -> &'static str {
+        if self.reader.lines.is_json() { "record" } else { "line" }
     }
 
-    /// If `line` may be a row or a header that ends inside a quoted cell, returns a splitter for it.
-    pub fn open_quote(&mut self, line: &[u8]) -> Option<Splitter> {
-        if (self.has_records && self.table.is_none()) || !line.contains(&b'"') {
-            return None;
+    /// Reads the next item, or returns `None` at the end of the log.
+    pub fn next_item(&mut self) -> Result<Option<Item>, String> {
+        let is_undecided = !self.has_records && self.table.is_none();
+        self.reader.lines.may_start_json = is_undecided;
+        let next = self.reader.next().map_err(|error| {
+            self.advance(error.line);
+            error.cause
+        });
+        let Some(mut line) = next? else { return Ok(None) };
+        self.advance(line.number);
+        if is_undecided {
+            self.follow_header(&mut line);
         }
-        let line = String::from_utf8_lossy(line);
-        if let Some(Table { splitter, .. }) = &mut self.table {
-            return splitter.cells(&line).is_none().then(|| Splitter::new(splitter.delimiter()));
-        }
-        if is_blank_or_comment(&line) || line.contains(['{', '=']) {
-            return None;
-        }
-        Splitter::candidates(&line)
-            .find_map(|mut splitter| splitter.cells(&line).is_none().then_some(splitter))
+        let item = self.classify(&mut line);
+        let is_record = matches!(item, Item::Record(_) | Item::Malformed(_));
+        self.has_records |= is_record;
+        Ok(Some(if is_record && !line.is_utf8 { Item::Malformed(NOT_UTF_8.to_owned()) } else { item }))
     }
 
-    /// Whether the last of `lines` cannot belong to the quoted cell that the first one opens.
-    pub fn interrupts_quote(&mut self, lines: &[Vec<u8>]) -> bool {
-        let (Some(table), [first, .., last]) = (&mut self.table, lines) else {
-            return lines.len() > MAX_HEADER_LINES;
-        };
-        table.are_separate_rows(&String::from_utf8_lossy(first), &String::from_utf8_lossy(last), self.schema)
+    fn advance(&mut self, line: usize) {
+        self.objects += u64::from(self.reader.lines.is_json());
+        self.position = if self.objects > 0 { self.objects } else { line as u64 };
     }
 
-    /// Whether several joined lines are one row, or the header.
-    pub fn is_row_or_header(&mut self, joined: &[u8]) -> bool {
-        let joined = String::from_utf8_lossy(joined);
-        match &mut self.table {
-            Some(table) => table.is_row(&joined, self.schema),
-            None => {
-                Table::with_header(&joined, self.schema).is_some()
-                    || self.commented_headers.iter_mut().any(|table| table.describes(&joined, self.schema))
-            }
-        }
+    /// Notes what was ignored in the lines so far.
+    pub fn add_notes(&self, diagnostics: &mut Diagnostics) {
+        diagnostics.position_noun = self.position_noun();
+        diagnostics.nul_bytes_at = self.reader.lines.nul_bytes_at;
+        diagnostics.has_colours = self.reader.lines.has_colours || self.search.has_colours;
+        diagnostics.has_spans = self.search.has_spans;
     }
 
     /// Explains why a log that has ended had no records, if its content shows a reason.
@@ -113,53 +119,53 @@ impl<'a> LineFormats<'a> {
         }
     }
 
-    /// Classifies a line, a row that spans lines, or an object of an array.
-    pub fn classify(&mut self, bytes: &[u8]) -> Item {
-        let line = String::from_utf8_lossy(bytes);
-        let line = self.search.without_colours(&line);
-        if !self.is_line_based() {
-            self.follow_commented_header(&line);
-        }
-        let item = match self.table.as_mut().map(|table| table.record(&line, self.schema)) {
+    fn classify(&mut self, line: &mut Line) -> Item {
+        let row = self.table.as_ref().map(|table| {
+            let quote = self.reader.complete_row(line, &table.table, |cells| table.is_row(cells));
+            table.record(&line.text, quote)
+        });
+        match row {
             Some(Ok(Some(row))) if self.is_unrelated_row(&row) => Item::Unrelated,
+            Some(Ok(Some(row))) if !line.has_ending && self.may_be_cut(&row) => {
+                Item::Malformed(MAY_BE_CUT.to_owned())
+            }
             // A complete row is data even if its first cell starts like a comment.
             Some(Ok(row)) => row.map_or(Item::Blank, Item::Record),
-            _ if is_blank_or_comment(&line) => Item::Blank,
-            Some(Err(cause)) => self.classify_invalid_row(&line, cause),
-            None => self.classify_text(&line),
-        };
-        let is_record = matches!(item, Item::Record(_) | Item::Malformed(_));
-        self.has_records |= is_record;
-        if is_record && str::from_utf8(bytes).is_err() {
-            return Item::Malformed(NOT_UTF_8.to_owned());
+            _ if is_blank_or_comment(&line.text) => Item::Blank,
+            Some(Err(cause)) => self.classify_invalid_row(&line.text, cause),
+            None => self.classify_text(&line.text),
         }
-        item
     }
 
-    /// Remembers a comment that may be a header, and starts its table if `line` is one of its rows.
-    fn follow_commented_header(&mut self, line: &str) {
-        if let Some(index) =
-            self.commented_headers.iter_mut().position(|table| table.describes(line, self.schema))
-        {
+    /// Remembers a comment that may be a header, and starts its table if `line` is one of its rows. Completes
+    /// `line` if it starts a header that spans lines.
+    fn follow_header(&mut self, line: &mut Line) {
+        let is_comment = is_blank_or_comment(&line.text);
+        let max_lines = if is_comment || line.text.contains(['{', '=']) { 0 } else { usize::MAX };
+        let (text, further_lines) = joined_header(&line.text, self.reader.upcoming().take(max_lines));
+        if let Some(index) = self.commented_headers.iter().position(|table| table.describes(&text)) {
             self.table = Some(self.commented_headers.swap_remove(index));
-        } else if is_blank_or_comment(line) {
-            let headers = Table::with_commented_header(line, self.schema);
+        } else if is_comment {
+            let headers = ActionTable::with_commented_header(&text, self.schema);
             if !headers.is_empty() {
                 self.commented_headers = headers;
             }
+        } else if further_lines > 0 && ActionTable::with_header(&text, self.schema).is_some() {
+            line.text = text;
+            self.reader.skip(further_lines);
         }
     }
 
-    /// Whether the last value of a row is its action, which unlike a number or a name is known to be whole.
-    pub fn ends_with_action(&self, row: &Record) -> bool {
-        row.pairs.last().is_some_and(|(name, _)| self.schema.holds(name, "do"))
+    /// Unlike a number or a name, an action at the end of a short row is known to be whole.
+    fn may_be_cut(&self, row: &Record) -> bool {
+        row.is_short_row && !row.pairs.last().is_some_and(|(name, _)| self.schema.holds(name, "do"))
     }
 
     /// Whether a row leaves the column `do` empty because it holds another kind of event, or a total.
     fn is_unrelated_row(&self, row: &Record) -> bool {
         !self.schema.has_action(&row.pairs)
             && !self.schema.resembles_record(&row.pairs)
-            && self.table.as_ref().is_some_and(|table| table.has_column("do", self.schema))
+            && self.table.as_ref().is_some_and(|table| table.action_index.is_some())
     }
 
     /// Tells other text, such as the footer `(7 rows)`, from a damaged row.
@@ -178,15 +184,15 @@ impl<'a> LineFormats<'a> {
             Found::Complete(record) | Found::Incomplete(record) => Item::Record(record),
             // A title may describe the fields, as in `at_ms: Unix time`.
             Found::Damaged(cause) if !may_be_title || line.contains(['=', '"']) => Item::Malformed(cause),
-            _ if self.has_records => self.classify_late_text(line),
+            // Its rows would all be skipped.
+            _ if self.has_records && self.resembles_header(line) => {
+                Item::Malformed("a table starts after records in another format".to_owned())
+            }
+            _ if self.has_records => Item::Unrelated,
             _ => {
-                self.table = Table::with_header(line, self.schema);
-                let has_column =
-                    |field| self.table.as_ref().is_some_and(|table| table.has_column(field, self.schema));
-                if self.resembles_header(line)
-                    && !(has_column("do") && has_column("at_ms"))
-                    && line.contains(['"', '\''])
-                {
+                self.table = ActionTable::with_header(line, self.schema);
+                let has_both_columns = self.table.as_ref().is_some_and(ActionTable::has_both_columns);
+                if self.resembles_header(line) && !has_both_columns && line.contains(['"', '\'']) {
                     return Item::Malformed(MISPLACED_QUOTES.to_owned());
                 }
                 if self.table.is_some() {
@@ -205,14 +211,5 @@ impl<'a> LineFormats<'a> {
     fn resembles_header(&self, line: &str) -> bool {
         let has_column = |field| table::loose_names(line).any(|name| self.schema.holds(name, field));
         has_column("do") && has_column("at_ms") && !line.contains('{')
-    }
-
-    /// Classifies a line without a record that follows the first record.
-    fn classify_late_text(&self, line: &str) -> Item {
-        if self.resembles_header(line) {
-            // Its rows would all be skipped.
-            return Item::Malformed("a table starts after records in another format".to_owned());
-        }
-        Item::Unrelated
     }
 }

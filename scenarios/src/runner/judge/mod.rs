@@ -4,8 +4,8 @@
 //!
 //! A record passes through these modules and those of [`logs`](crate::input::logs), which [`recording`] connects:
 //!
-//! 1. `records` splits the input, and `formats` classifies each line. `table` reads a row of CSV, and `search`
-//!    finds JSON or `logfmt` in any other line, by the names in the `schema`. Both produce a `record`.
+//! 1. `formats` classifies each line that the reader yields. `table` reads a row of CSV, and `search` finds
+//!    JSON or `logfmt` in any other line, by the names in the `schema`. Both produce a `record`.
 //! 2. `mapping` applies `--field`, and `lines`, `fields`, `field_value` and `spellings` parse the record into
 //!    an action.
 //! 3. `node` applies the action to the engine through the protection's [`Judge`].
@@ -21,7 +21,6 @@ mod lines;
 mod node;
 mod output;
 pub mod recording;
-mod records;
 mod schema;
 mod search;
 mod summary;

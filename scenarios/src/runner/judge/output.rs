@@ -3,11 +3,11 @@
 //! The engine may answer a later record first, so records wait in a queue until all earlier ones have their
 //! answers.
 
-use super::diagnostics::{Diagnostics, quoted};
+use super::diagnostics::Diagnostics;
 use super::summary::Summary;
 use super::unlogged::{MessageTimes, UnloggedAdmissions};
 use super::{Answer, Judge};
-use crate::input::logs::{keywords, spellings};
+use crate::input::logs::{keywords, quoted, spellings};
 use serde_json::Value;
 use std::collections::VecDeque;
 use tokio::sync::oneshot::{Receiver, error::TryRecvError};

@@ -6,11 +6,10 @@
 
 use super::diagnostics::{Diagnostics, absent_paths_hint, missing_field_hint, near_miss_hint};
 use super::fields::Fields;
-use super::formats::Item;
+use super::formats::{Item, Items};
 use super::lines::{self, Action, Line};
 use super::node::{JudgedNode, immediate_answer};
 use super::output::{AnswerWriter, Pending};
-use super::records::RecordReader;
 use super::schema::Schema;
 use super::unlogged::MessageTimes;
 use super::{Answer, Judge, Options};
@@ -31,7 +30,7 @@ const STRICT: &str = "--strict is set";
 /// Judges `input`, which is UTF-8, and passes the answers or the summary to `write`.
 pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn FnMut(&str)) -> Diagnostics {
     let schema = Schema::new::<J>(&options.mappings);
-    let mut reader = RecordReader::new(input, &schema);
+    let mut items = Items::new(input, &schema);
     let mut session = Session::<J> {
         node: JudgedNode::new(),
         writer: AnswerWriter::new::<J>(options.summary, write),
@@ -45,17 +44,13 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
     // Every path starts as unmatched, and is removed once a record has it.
     session.diagnostics.unmatched_paths =
         options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
-    match session.judge_all(&mut reader) {
+    match session.judge_all(&mut items) {
         Ok(()) => {
-            session.diagnostics.final_error =
-                reader.formats.why_empty().or_else(|| session.observed_path_error())
+            session.diagnostics.final_error = items.why_empty().or_else(|| session.observed_path_error())
         }
-        Err(cause) => session.diagnostics.fatal = Some((reader.position(), cause)),
+        Err(cause) => session.diagnostics.fatal = Some((items.position, cause)),
     }
-    session.diagnostics.position_noun = reader.position_noun();
-    session.diagnostics.nul_bytes_at = reader.nul_bytes_at;
-    session.diagnostics.has_colours = reader.formats.search.has_colours;
-    session.diagnostics.has_spans = reader.formats.search.has_spans;
+    items.add_notes(&mut session.diagnostics);
     session.finish()
 }
 
@@ -74,9 +69,9 @@ struct Session<'a, J: Judge> {
 }
 
 impl<J: Judge> Session<'_, J> {
-    fn judge_all(&mut self, reader: &mut RecordReader<'_, &mut dyn Read>) -> Result<(), String> {
-        while let Some(item) = reader.next_item().map_err(|error| error.to_string())? {
-            let line = reader.position();
+    fn judge_all(&mut self, items: &mut Items<'_>) -> Result<(), String> {
+        while let Some(item) = items.next_item()? {
+            let line = items.position;
             match item {
                 Item::Record(record) => self.judge_record(line, record)?,
                 Item::Malformed(cause) => self.reject_unreadable(line, cause)?,
@@ -91,13 +86,13 @@ impl<J: Judge> Session<'_, J> {
                 return Err(STRICT.to_owned());
             }
             if self.writer.pending.len() > MAX_PENDING_ANSWERS {
-                let oldest = format!("{} {}", reader.position_noun(), self.writer.pending[0].line);
+                let oldest = format!("{} {}", items.position_noun(), self.writer.pending[0].line);
                 return Err(format!(
                     "more than {MAX_PENDING_ANSWERS} answers wait for {oldest}; check its `handler_ms`"
                 ));
             }
             // A process that writes to a pipe may wait for the answers before it continues.
-            if reader.may_block() {
+            if items.reader.may_block() {
                 self.writer.flush();
             }
         }

@@ -4,13 +4,13 @@
 //! wrapper, so its values are searched in the same way.
 
 use super::schema::{Schema, has_name};
+use crate::input::logs::lines::without_colours;
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::record::Record;
 use crate::input::logs::{keywords, logfmt};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::borrow::Cow;
 
 /// How many strings inside strings are searched.
 const MAX_DEPTH: usize = 4;
@@ -20,9 +20,6 @@ const TIME_FIELDS: [&str; 5] = ["time", "timestamp", "@timestamp", "ts", "date"]
 
 /// The timestamp of systemd's journal, in Unix microseconds.
 const JOURNAL_TIME_FIELD: &str = "__REALTIME_TIMESTAMP";
-
-/// Starts a terminal's colour code.
-const ESCAPE: char = '\x1b';
 
 /// What a piece of a line holds.
 pub enum Found {
@@ -61,7 +58,7 @@ impl Found {
 /// Searches the lines of one log.
 pub struct Search<'a> {
     schema: &'a Schema<'a>,
-    /// Whether colour codes were removed from a line.
+    /// Whether colour codes were removed from a string inside a line.
     pub has_colours: bool,
     /// Whether a record followed `tracing` spans that have fields, as in `outer{id=3}: do=restart`.
     pub has_spans: bool,
@@ -79,14 +76,6 @@ impl<'a> Search<'a> {
         self.in_text(line, 0)
     }
 
-    pub fn without_colours<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
-        if !text.contains(ESCAPE) {
-            return text.into();
-        }
-        self.has_colours = true;
-        anstream::adapter::strip_str(text).to_string().into()
-    }
-
     pub fn note_names(&mut self, names: Vec<String>) {
         if names.len() > self.other_names.len() {
             self.other_names = names;
@@ -94,7 +83,7 @@ impl<'a> Search<'a> {
     }
 
     fn in_text(&mut self, text: &str, depth: usize) -> Found {
-        let text = self.without_colours(text);
+        let text = without_colours(text, &mut self.has_colours);
         let text = text.trim();
         if is_blank_or_comment(text) {
             return Found::Nothing;
