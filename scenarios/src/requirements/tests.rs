@@ -59,7 +59,7 @@ fn compare_scopes(plan: &Plan) -> (Vec<String>, usize) {
     );
 
     let scoped =
-        expected.iter().map(|(name, ..)| everything(name).unwrap().measure(&plan, &log, outcome.covered));
+        expected.iter().map(|(name, ..)| everything(name).unwrap().measure(plan, &log, outcome.covered));
     let scoped = Metrics::with_scoped(&totals, &Vec::from_iter(scoped));
     let mut differences = Vec::new();
     for (name, unit, expected) in &expected {

@@ -179,9 +179,18 @@ fn an_answer_that_the_disk_limits_names_its_profile_once() {
 #[test]
 fn the_stalls_of_a_profile_delay_every_message_that_meets_one() {
     let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("p.toml"), "format = 1\n[machines]\nstalls_us = [['900ms', '100ms']]\n").unwrap();
+    fs::write(folder.path().join("p.toml"), "format = 1\n[machines]\nstalls_us = [['900ms', '100ms']]\n")
+        .unwrap();
     let run = "run steady-guard --profile p.toml --set traffic.duration_ms=3s";
-    run_expecting(folder.path(), &format!("{run} --require p50<5ms --require p95>30ms --require max<250ms"), exit::SUCCESS);
-    run_expecting(folder.path(), &format!("{run} --set machines.stalls_us=[] --require max<10ms"), exit::SUCCESS);
+    run_expecting(
+        folder.path(),
+        &format!("{run} --require p50<5ms --require p95>30ms --require max<250ms"),
+        exit::SUCCESS,
+    );
+    run_expecting(
+        folder.path(),
+        &format!("{run} --set machines.stalls_us=[] --require max<10ms"),
+        exit::SUCCESS,
+    );
     run_expecting(folder.path(), &format!("{run} --set machines.stalls_us=[[1,2]]"), exit::ERROR);
 }

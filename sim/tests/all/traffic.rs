@@ -11,6 +11,7 @@ use groundhog_sim::plan::generate;
 fn a_third_party_program_gets_traffic_and_throughput() {
     let scenario = vpn_scenario(&[
         ("traffic.rate_per_s", 20 * Notation::ONE),
+        ("traffic.arrivals", 0),
         ("traffic.senders", 4),
         ("load.bursts", 0),
         ("load.after_quiesce_bursts", 0),
@@ -26,6 +27,7 @@ fn a_third_party_program_gets_traffic_and_throughput() {
 fn time_series_account_for_every_message_of_a_third_party_program() {
     let scenario = vpn_scenario(&[
         ("traffic.rate_per_s", 100 * Notation::ONE),
+        ("traffic.arrivals", 0),
         ("links.loss_per_mille", 150),
         ("load.bursts", 0),
         ("load.after_quiesce_bursts", 0),

@@ -3,7 +3,7 @@
 use super::study::{Stop, Study};
 use super::{advice, refill};
 use crate::sizing::experiment::{assignment, max_value};
-use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, find_mut, with_headroom};
+use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, find_mut};
 use crate::sizing::runs::Runner;
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::streams::RELAYS;

@@ -226,7 +226,7 @@ impl Presentation for Report {
     }
 
     fn csv(&self) -> String {
-        csv(&row::CSV_HEADINGS, &Vec::from_iter(self.limits.iter().map(Row::csv_cells)))
+        csv(&row::CSV_HEADINGS, self.limits.iter().map(Row::csv_cells))
     }
 
     fn to_json(&self) -> Value {

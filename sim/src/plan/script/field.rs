@@ -3,7 +3,6 @@
 use crate::plan::Key;
 use crate::plan::Notation;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 /// One field of a kind of entry.
