@@ -35,10 +35,10 @@ that it detects. A [tolerated deviation](../verdicts.md#tolerated-deviations) is
 const ENTRIES_INTRODUCTION: &str = "\
 # Entries of scripts and plans
 
-Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](faults.md#scripts) cover
+Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](../incidents.md#rules-of-a-script) cover
 nodes and times. `groundhog explain KIND` prints one kind.
 
-The actions and faults of a [plan](formats.md#plans) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
+The actions and faults of a [plan](plan.md) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
 fields that are specific to a kind. A plan gives a fault's time or step in the object `at`.
 
 The description of a kind only names these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`

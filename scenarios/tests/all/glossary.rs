@@ -121,7 +121,7 @@ fn unknown_among<'t>(terms: &[&'t String]) -> Vec<&'t String> {
 
 #[test]
 fn every_term_in_the_manuals_glossary_is_explained() {
-    let glossary = include_str!("../../../docs/reference/glossary.md");
+    let glossary = include_str!("../../../docs/concepts.md");
     // The first two rows are the table's head and its rule.
     let rows = glossary.lines().filter_map(|line| line.strip_prefix('|')).skip(2);
     let terms: BTreeSet<String> =

@@ -247,7 +247,7 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         }
         Topic::Workers => format!("needs `acted.command`, tracing and crashes, as with {keys}"),
         Topic::SharedKeys | Topic::SharedObjects => {
-            "make a key of {number} and an object of {from}, as in docs/recipes.md".to_owned()
+            "make a key of {number} and an object of {from}, as in docs/http.md".to_owned()
         }
         Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
         Topic::LongOutages => format!("an odd seed with {keys}"),

@@ -1,4 +1,4 @@
-//! The example replicas for Redis, PostgreSQL and MariaDB get the verdicts that `docs/servers.md` lists, with the real
+//! The example replicas for Redis, PostgreSQL and MariaDB get the verdicts that `docs/exec.md` lists, with the real
 //! servers under `groundhog exec --server`.
 
 use super::Project;

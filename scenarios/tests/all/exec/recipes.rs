@@ -3,7 +3,7 @@
 use super::Project;
 use crate::common::exit;
 
-const PAGE: &str = include_str!("../../../../docs/recipes.md");
+const PAGE: &str = include_str!("../../../../docs/http.md");
 
 const SCENARIO: &str = "format = 1\nname = 'few'\nnodes = 3\ntime = { chaos_ms = 40, settle_ms = 100 }\n\
     links = { hubs = 1, spokes = 1, chords = 0 }\nattacks = { final_replays = 8, forgeries = 12, retries = 4 }\n\
@@ -25,7 +25,7 @@ const RECIPES: [(&str, &str, &str); 8] = [
 #[track_caller]
 fn assert_recipe(word: &str, options: &str, bug: &str, code: i32, expected: &str) -> String {
     let has_word = |section: &&str| section.lines().next().unwrap().contains(word);
-    let section = PAGE.split("\n## ").skip(1).find(has_word).unwrap();
+    let section = PAGE.split("\n### ").skip(1).find(has_word).unwrap();
     let recipe = section.split("```").nth(1).unwrap().strip_prefix("toml").unwrap();
     let project = Project::new()
         .with_file("few.toml", SCENARIO)
@@ -44,7 +44,7 @@ fn assert_recipe(word: &str, options: &str, bug: &str, code: i32, expected: &str
 #[test]
 #[ignore = "needs strace and python3"]
 fn every_recipe_passes_a_correct_receiver_and_fails_a_faulty_one() {
-    assert_eq!(PAGE.matches("```toml").count(), RECIPES.len());
+    assert_eq!(PAGE.matches("\n### ").count(), RECIPES.len());
     for (word, bug, invariant) in RECIPES {
         assert_recipe(word, "", "", exit::SUCCESS, "PASSED");
         assert_recipe(word, "", bug, exit::FAILED, &format!("FAILED {invariant}"));

@@ -1,7 +1,7 @@
 //! Under the guarantee that a design makes, its known bug fails and the fix passes.
 //!
 //! The program under test is the in-memory [`Cache`], whose `cache.*` settings select the design.
-//! `docs/guarantees.md` describes the `guarantee.*` settings.
+//! `docs/exec.md` describes the `guarantee.*` settings.
 
 mod abilities;
 mod designs;
