@@ -17,8 +17,9 @@ use groundhog_sim::ledger::event::Event;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{Arguments, Write};
 
 /// Thread numbers within a node. Lanes are numbered from `FIRST_LANE_THREAD` upwards.
 const LIFECYCLE_THREAD: u64 = 1;
@@ -147,9 +148,9 @@ impl Trace {
     /// Writes the send or delivery of a frame as a slice, and any other event as an instant.
     fn write_line(&mut self, line: &Line<'_>, at: SimTime, track: Track) {
         let kind = line.event.word();
-        let description = line.description();
+        let what = json!(line.description());
         // `dur` is in microseconds, so this slice lasts 1 ns.
-        let slice = json!({ "dur": 0.001, "args": { "what": description } });
+        let slice = format_args!(r#""dur":0.001,"args":{{"what":{what}}}"#);
         match *line.event {
             Event::FrameSent { frame, .. } => {
                 self.write_event(phase::SLICE, at, track, kind, slice);
@@ -161,7 +162,7 @@ impl Trace {
             }
             _ => {
                 // The scope `t` draws the instant on its own thread only.
-                let instant = json!({ "s": "t", "args": { "what": description } });
+                let instant = format_args!(r#""s":"t","args":{{"what":{what}}}"#);
                 self.write_event(phase::INSTANT, at, track, kind, instant);
             }
         }
@@ -172,8 +173,9 @@ impl Trace {
     fn write_flow(&mut self, frame: u64, at: SimTime, track: Track) {
         let Some(&(sent_at, sender)) = self.sends.get(&frame) else { return };
         // The binding point `e` attaches each end to the slice that encloses it.
-        let flow = json!({ "cat": "frame", "id": self.events, "bp": "e" });
-        self.write_event(phase::FLOW_START, sent_at, sender, "frame", flow.clone());
+        let id = self.events;
+        let flow = format_args!(r#""cat":"frame","id":{id},"bp":"e""#);
+        self.write_event(phase::FLOW_START, sent_at, sender, "frame", flow);
         self.write_event(phase::FLOW_END, at, track, "frame", flow);
     }
 
@@ -208,8 +210,9 @@ impl Trace {
     fn write_counter(&mut self, node: Option<NodeId>, name: &str, unit: &str, readings: &[(SimTime, u64)]) {
         self.nodes.extend(node);
         let track = node.map_or(Track::WORLD, |node| Track::new(process_id(node), MAIN_THREAD));
+        let unit = json!(unit);
         for &(at, value) in readings {
-            self.write_event(phase::COUNTER, at, track, name, json!({ "args": { unit: value } }));
+            self.write_event(phase::COUNTER, at, track, name, format_args!(r#""args":{{{unit}:{value}}}"#));
         }
     }
 
@@ -237,7 +240,7 @@ impl Trace {
         for (id, span) in outcome.fault_spans.iter().enumerate() {
             for (phase, at) in [(phase::ASYNC_BEGIN, span.from), (phase::ASYNC_END, span.until)] {
                 // `id2` pairs the beginning with the end.
-                let identity = json!({ "cat": "fault", "id2": { "local": format!("{id:#x}") } });
+                let identity = format_args!(r#""cat":"fault","id2":{{"local":"{id:#x}"}}"#);
                 self.write_event(phase, at, Track::WORLD, &span.label, identity);
             }
         }
@@ -282,21 +285,21 @@ impl Trace {
     fn close_slice(&mut self, end: SimTime, track: Track) {
         let Some(OpenSlice { start, name }) = self.open_slices.remove(&track) else { return };
         let duration = micros(SimTime(end.0 - start.0));
-        self.write_event(phase::SLICE, start, track, &name, json!({ "dur": duration }));
+        self.write_event(phase::SLICE, start, track, &name, format_args!(r#""dur":{duration}"#));
     }
 
-    fn write_metadata(&mut self, track: Track, name: &str, arguments: Value) {
-        self.write_event(phase::METADATA, SimTime(0), track, name, json!({ "args": arguments }));
+    fn write_metadata(&mut self, track: Track, name: &str, arguments: serde_json::Value) {
+        self.write_event(phase::METADATA, SimTime(0), track, name, format_args!(r#""args":{arguments}"#));
     }
 
-    /// Appends one trace event, with the common fields and `extra_fields`.
-    fn write_event(&mut self, phase: &str, at: SimTime, track: Track, name: &str, extra_fields: Value) {
-        let mut object =
-            json!({ "ph": phase, "ts": micros(at), "pid": track.process, "tid": track.thread, "name": name });
-        if let (Some(object), Value::Object(extra_fields)) = (object.as_object_mut(), extra_fields) {
-            object.extend(extra_fields);
-        }
-        self.text += &format!("{object},\n");
+    /// Appends one trace event. Building a JSON value for each would take longer than the simulation.
+    fn write_event(&mut self, phase: &str, at: SimTime, track: Track, name: &str, fields: Arguments<'_>) {
+        let Track { process, thread } = track;
+        let name = json!(name);
+        let time = micros(at);
+        let common =
+            format_args!(r#""ph":"{phase}","ts":{time},"pid":{process},"tid":{thread},"name":{name}"#);
+        writeln!(self.text, "{{{common},{fields}}},").expect("a string takes any text");
     }
 }
 

@@ -192,7 +192,8 @@ fn repeat_options(options: &RunOptions, ids: &[&str]) -> RunOptions {
         ledger: LedgerOptions { invariants, unhashed: true, sink: None },
         poll_budget: options.poll_budget,
         stop: Arc::clone(&options.stop),
-        ..RunOptions::default()
+        reached_us: Arc::clone(&options.reached_us),
+        plant: None,
     }
 }
 
@@ -217,6 +218,7 @@ fn run_with(plan: &Plan, options: RunOptions, inquiry: Inquiry, logs: Logs) -> R
             probe_options.poll_budget = probe_options.poll_budget.min(polls);
         }
         let second = run_on_thread(plan, probe_options, Inquiry::Recoveries(unseen), Logs::Ignored)?;
+        first.outcome.probing_events = second.outcome.events;
         match second.outcome.cut {
             None => adopt_recoveries(&mut first.outcome, &second.outcome),
             Some(Cut::Interrupted) => first.outcome.cut = Some(Cut::Interrupted),

@@ -3,7 +3,7 @@
 use super::{gzip, invalid_data};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
-use std::io::{self, Cursor, Read};
+use std::io::{self, BufReader, Cursor, Read};
 
 /// The number of leading bytes that identify a format.
 const SIGNATURE_BYTES: u64 = 4;
@@ -50,6 +50,8 @@ pub fn decode<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, Text
     if encoding == UTF_8 {
         return Ok((Box::new(text), format));
     }
+    // Through a buffer, the last character arrives whole however few bytes the caller asks for.
+    let text = BufReader::new(text);
     Ok((Box::new(RejectReplacements { text, last_bytes: [0; 3] }), format))
 }
 

@@ -18,8 +18,8 @@ use std::collections::BTreeSet;
 /// The number of steps that the table lists.
 const MAX_STEPS: usize = 20;
 
-/// With more scenarios than this, the charts of those without a step start collapsed.
-const MAX_OPEN_SCENARIOS: usize = 4;
+/// With more scenarios than this, a chart of fixed seeds is drawn only if it has one of the listed steps.
+const FEW_SCENARIOS: usize = 4;
 
 /// The value of a metric in the nightly run with the index `night`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +43,16 @@ struct Trend {
     series: Vec<NightlySeries>,
     label: fn(u64) -> String,
     has_fixed_seeds: bool,
+}
+
+impl Trend {
+    /// The steps of each series, with its name. A change between other seeds is no step.
+    fn steps(&self) -> impl Iterator<Item = (&str, Sample, Sample)> {
+        let fixed_series = if self.has_fixed_seeds { &self.series[..] } else { &[] };
+        fixed_series.iter().flat_map(|NightlySeries { name, values }| {
+            steps(values, self.label).into_iter().map(|(before, after)| (name.as_str(), before, after))
+        })
+    }
 }
 
 /// The charts of a scenario that have a value.
@@ -100,36 +110,49 @@ fn trends_of(nights: &[NightlyRun], scenario: &str) -> Vec<Trend> {
 pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     let scenarios: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
-    let mut rendered_charts = Vec::new();
-    let mut step_rows = Vec::new();
-    for scenario in scenarios {
-        let earlier_steps = step_rows.len();
-        let mut own_charts = Vec::new();
-        for Trend { title, series, label, has_fixed_seeds } in trends_of(nights, scenario) {
-            let mut commits = BTreeSet::new();
-            let fixed_series = if has_fixed_seeds { &series[..] } else { &[] };
-            for NightlySeries { name, values } in fixed_series {
-                for (before, after) in steps(values, label) {
-                    commits.insert((after.night, nights[after.night].short_commit()));
-                    let row = step_row(nights, format!("{scenario}: {name}"), label, [before, after]);
-                    step_rows.push((Reverse(after.night), row));
-                }
+    let mut trends = Vec::from_iter(scenarios.iter().map(|scenario| (scenario, trends_of(nights, scenario))));
+    trends.retain(|(_, trends)| !trends.is_empty());
+    let mut latest_steps = Vec::new();
+    for (scenario, own_trends) in &trends {
+        for trend in own_trends {
+            for (name, before, after) in trend.steps() {
+                let row = step_row(nights, format!("{scenario}: {name}"), trend.label, [before, after]);
+                latest_steps.push((Reverse(after.night), row, &trend.title));
             }
-            let chart = plot::by_night(&title, &days, &series, label);
+        }
+    }
+    latest_steps.sort();
+    latest_steps.truncate(MAX_STEPS);
+
+    let has_few_scenarios = trends.len() <= FEW_SCENARIOS;
+    let is_drawn = |trend: &&Trend| {
+        has_few_scenarios
+            || !trend.has_fixed_seeds
+            || latest_steps.iter().any(|(_, _, title)| **title == trend.title)
+    };
+    let mut rendered_charts = Vec::new();
+    for (scenario, own_trends) in &trends {
+        let mut own_charts = Vec::new();
+        for trend in own_trends.iter().filter(is_drawn) {
+            let commit = |(_, _, after): (_, _, Sample)| (after.night, nights[after.night].short_commit());
+            let commits = BTreeSet::from_iter(trend.steps().map(commit));
+            let chart = plot::by_night(&trend.title, &days, &trend.series, trend.label);
             own_charts.push(charts.add(&chart.with_commits(&Vec::from_iter(commits))));
         }
         if !own_charts.is_empty() {
-            rendered_charts.push((scenario, step_rows.len() - earlier_steps, own_charts));
+            rendered_charts.push((scenario, own_trends.iter().flat_map(Trend::steps).count(), own_charts));
         }
     }
-    step_rows.sort();
-    let rows: Vec<_> = step_rows.into_iter().take(MAX_STEPS).map(|(_, row)| row).collect();
+    let rows = latest_steps.into_iter().map(|(_, row, _)| row).collect();
     let table = Section::plain(vec!["", "before", "after", "date", "commits"], rows).with_note(
         "These seeds are fixed, so each step comes from the commits in its range. Latencies are in simulated time.",
     );
     html! {
+        @if !has_few_scenarios {
+            p { "Latency and throughput are drawn where they changed last. " code { "groundhog history" } " prints them for any scenario." }
+        }
         @for (scenario, steps, own_charts) in &rendered_charts {
-            details open[*steps > 0 || rendered_charts.len() <= MAX_OPEN_SCENARIOS] {
+            details open[*steps > 0 || has_few_scenarios] {
                 summary { (scenario) ": " (counted(*steps as u64, "step")) }
                 @for chart in own_charts { (chart) }
             }

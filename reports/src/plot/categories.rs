@@ -2,7 +2,7 @@
 //! `n`.
 
 use super::theme::{Colour, FAILED};
-use super::{Axis, Band, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
+use super::{Axis, Band, Line, Marker, Plot, Point, Tick, Y_TICKS, to_f64};
 use crate::curves::Sizing;
 use crate::format::count;
 use std::collections::BTreeSet;
@@ -51,12 +51,20 @@ pub(crate) fn by_night(
     let mut lines = Vec::new();
     for (index, NightlySeries { name, values }) in series.iter().enumerate() {
         let point = |(night, value): (u64, &Option<u64>)| Some((to_f64(night), to_f64((*value)?)));
-        let points: Vec<_> = (0..).zip(values).filter_map(point).collect();
+        let points = corners(&Vec::from_iter((0..).zip(values).filter_map(point)));
         lines.push(Line { dots: points.clone(), ..Line::new(name, Colour::series(index), points) });
     }
     let names = days.iter().map(ToString::to_string).collect();
     let y_axis = Axis::linear(max_value, Y_TICKS, label);
     Plot { height: TREND_HEIGHT, ..category_chart(title, names, x_end(days.len()), y_axis, lines) }
+}
+
+/// Leaves out the points in the middle of a level stretch. With fixed seeds, that is nearly all of a year's.
+fn corners(points: &[Point]) -> Vec<Point> {
+    let stretches = points.chunk_by(|left, right| left.1.total_cmp(&right.1).is_eq());
+    let mut corners = Vec::from_iter(stretches.flat_map(|stretch| [stretch[0], stretch[stretch.len() - 1]]));
+    corners.dedup();
+    corners
 }
 
 impl Plot {

@@ -1,9 +1,14 @@
 //! Lists the scenario settings that were not applied as requested.
 
 use super::Section;
-use crate::format::{count, counted};
+use crate::format::{count, counted, first_of};
 use crate::totals::Totals;
 use groundhog_sim::plan::Adjustment;
+use indexmap::IndexMap;
+
+/// A long script can have thousands of adjustments. The reports in HTML and JSON have all of them.
+const MAX_LINES: usize = 8;
+const MAX_NOTED_KEYS: usize = 5;
 
 fn format_signed(value: i64) -> String {
     let sign = if value < 0 { "-" } else { "" };
@@ -14,25 +19,38 @@ fn applied_value(adjustment: &Adjustment) -> String {
     adjustment.applied.map_or_else(|| "unused".to_owned(), format_signed)
 }
 
-/// Describes sorted adjustments as `key requested -> applied`. Consecutive ones with the same remedy share a
-/// line.
+/// Describes adjustments as `key requested -> applied`. Those with the same remedy share a line.
 pub fn adjustment_lines(adjustments: &[Adjustment]) -> Vec<String> {
-    let change = |adjustment: &Adjustment| {
+    let mut sorted = Vec::from_iter(adjustments);
+    sorted.sort_by_key(|adjustment| in_script_order(&adjustment.key));
+    let mut groups: IndexMap<_, Vec<&Adjustment>> = IndexMap::new();
+    for adjustment in sorted {
+        let noted_runs = adjustment.is_note().then_some(adjustment.times);
+        groups.entry((&adjustment.remedy, noted_runs)).or_default().push(adjustment);
+    }
+    let change = |adjustment: &&Adjustment| {
         format!("{} {} -> {}", adjustment.key, format_signed(adjustment.requested), applied_value(adjustment))
     };
-    let line = |group: &[Adjustment]| {
-        if let [note] = group
-            && note.is_note()
-        {
-            return format!("{}: {} (in {})", note.key, note.remedy, counted(note.times, "run"));
-        }
-        let changes: Vec<String> = group.iter().map(change).collect();
-        format!("{} ({})", changes.join(", "), group[0].remedy)
-    };
-    adjustments
-        .chunk_by(|adjustment, next| adjustment.remedy == next.remedy && !next.is_note())
-        .map(line)
-        .collect()
+    let mut lines = Vec::new();
+    for ((remedy, noted_runs), group) in groups.iter().take(MAX_LINES) {
+        lines.push(match noted_runs {
+            Some(runs) => {
+                let keys = Vec::from_iter(group.iter().map(|note| &note.key));
+                format!("{}: {remedy} (in {})", first_of(&keys, MAX_NOTED_KEYS), counted(*runs, "run"))
+            }
+            None => format!("{} ({remedy})", Vec::from_iter(group.iter().map(change)).join(", ")),
+        });
+    }
+    let others: usize = groups.values().skip(MAX_LINES).map(Vec::len).sum();
+    if others > 0 {
+        lines.push(format!("{}, which --json lists", counted(others as u64, "more setting")));
+    }
+    lines
+}
+
+/// Sorts keys as text, but `script.30` before `script.111`.
+fn in_script_order(key: &str) -> Vec<Result<u64, &str>> {
+    key.split('.').map(|part| part.parse().map_err(|_| part)).collect()
 }
 
 /// The table for the HTML report, if any setting was adjusted.

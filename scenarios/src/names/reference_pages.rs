@@ -14,6 +14,7 @@ const KEYS_INTRODUCTION: &str = "\
 
 Set these in a [scenario file](formats.md#scenario-files) or with `--set SECTION.KEY=VALUE`. A key described as periods, crashes or other
 events sets their number per run. `groundhog explain SECTION.KEY` prints a key's meaning, default and range.
+`groundhog list keys -v` adds the keys that stage rare situations for Groundhog's own tests.
 
 Sections of faults and bursts also have [`period_ms`, `arrivals` and `target`](faults.md#when-and-where-faults-strike).
 ";
@@ -21,7 +22,7 @@ Sections of faults and bursts also have [`period_ms`, `arrivals` and `target`](f
 /// Keys that many sections repeat. The introduction links to their description.
 const PLACEMENT_KEYS: [&str; 3] = ["period_ms", "arrivals", "target"];
 
-/// Sections that stage situations for the checkers of streams. The page only names their keys.
+/// Sections that stage situations for the checkers of streams. They test Groundhog itself, so the page omits them.
 const STAGING_SECTIONS: [&str; 4] = ["peers", "ring", "scenes", "store"];
 
 const INVARIANTS_INTRODUCTION: &str = "\
@@ -99,7 +100,6 @@ fn keys_page() -> String {
     }
     // Rows by section, then by the protections that they apply to.
     let mut sections: BTreeMap<&str, BTreeMap<String, String>> = BTreeMap::new();
-    let mut staging_keys: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for keys::SharedKey { key, protections } in keys::all() {
         let (section, name) = key.path.split_once('.').expect("a path starts with its section");
         // `traffic.arrivals` spaces messages, not faults.
@@ -107,7 +107,6 @@ fn keys_page() -> String {
             continue;
         }
         if STAGING_SECTIONS.contains(&section) {
-            staging_keys.entry(section).or_default().push(name);
             continue;
         }
         let applies_to = describe_scope(section, protections);
@@ -119,11 +118,6 @@ fn keys_page() -> String {
         for (applies_to, rows) in tables {
             page += &format!("\nFor {applies_to}:\n{}{rows}", header(&["Key", "Default", "Meaning"]));
         }
-    }
-    page += "\n## Rare situations of the streams protection\n";
-    page += &header(&["Section", "Keys"]);
-    for (section, names) in staging_keys {
-        page += &row(&[&format!("`[{section}]`"), &code_list(&names)]);
     }
     page
 }

@@ -93,15 +93,11 @@ pub fn simulate(plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunE
     }
 }
 
-/// Runs a variant of a plan only for its metrics and messages: without invariants, a fingerprint or a display of progress.
+/// Runs a variant of a plan only for its metrics and messages: without invariants or a fingerprint.
 pub fn simulate_unchecked(plan: &Plan, run_settings: &RunSettings) -> Result<Recorded, RunError> {
     let ledger =
         LedgerOptions { invariants: InvariantSelection::Ids(Default::default()), unhashed: true, sink: None };
-    let stop = Arc::clone(&run_settings.stop);
-    run::run_recorded(
-        plan,
-        RunOptions { ledger, poll_budget: run_settings.max_polls, stop, ..RunOptions::default() },
-    )
+    run::run_recorded(plan, RunOptions { ledger, plant: None, ..run_options(run_settings, None) })
 }
 
 pub fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {

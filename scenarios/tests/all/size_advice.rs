@@ -23,8 +23,8 @@ fn no_limit_is_lowered_and_an_unlimited_disk_holds_full_tables() {
     let result = log(20, 1_000, 4).json(&format!("size steady-guard {LOG} --json"));
     let peers = limit(&result, "guard.max_peers");
     assert_eq!([&peers["peak"], &peers["needed"], &peers["recommended"]], [4, 5, 4_096]);
-    // A block and a line of the note for each active and each dormant peer.
-    let full_bytes = f64::from((4_096 + 16_384) * (4_096 + 128));
+    // The simulated disk charges each active and each dormant peer a block, and 1,024 bytes for its file.
+    let full_bytes = f64::from((4_096 + 16_384) * (4_096 + 1_024));
     let disk_bytes = number(&result, "machines.disk_capacity_bytes", "recommended");
     assert!((full_bytes..1.05 * full_bytes).contains(&disk_bytes), "{disk_bytes}");
 }
@@ -84,7 +84,7 @@ fn invented_senders_and_relays_give_no_number() {
     let few_slots = "--long-run 0 --set config.slots=6 --set config.slot_floor=4 --json";
     let result = log(16, 100, 8).json(&format!("size steady-streams {LOG} {few_slots}"));
     assert_eq!(limit(&result, "config.slot_floor")["missing_key"], "traffic.relays");
-    assert_eq!(result["settings"], json!(["machines.disk_capacity_bytes=140000000"]));
+    assert_eq!(result["settings"], json!(["machines.disk_capacity_bytes=180000000"]));
 }
 
 #[test]

@@ -155,6 +155,23 @@ fn a_log_that_overloads_a_link_with_large_messages_is_played_whole() {
 }
 
 #[test]
+fn the_answer_begins_with_a_limit_that_loses_messages_at_the_present_values() {
+    // The longer lifetime that the slow link needs exceeds the longest that the registry accepts.
+    let lifetimes = "--set registry.valid_for_s=60 --set registry.max_lifetime_s=60";
+    let command = format!("size steady-registry {LOG} --set links.bandwidth_bytes_per_s=1kB {lifetimes}");
+    let rows = String::from_iter((0..30).map(|second| format!("{},a,10000\n", second * 1_000)));
+    let quiet_later = Folder::with("log.csv", format!("time_ms,sender,size\n{rows}7200000,a,10\n"));
+    let text = stdout(&quiet_later.run(&command, SUCCESS));
+    assert!(text.starts_with("The load exceeds registry.valid_for_s"), "{text}");
+    assert!(text.contains("registry.max_lifetime_s"), "{text}");
+
+    // A short log is repeated, so its backlog never drains, and no lifetime is long enough.
+    let text = stdout(&Folder::with("log.csv", format!("time_ms,sender,size\n{rows}")).run(&command, SLOW));
+    assert!(text.starts_with("The recommended values are not confirmed"), "{text}");
+}
+
+
+#[test]
 fn the_disk_for_full_tables_holds_them() {
     let guard = "steady-guard --set guard.max_peers=300 --set guard.max_dormant_peers=1";
     let table = size(&log(200, 5_000, 5), guard);

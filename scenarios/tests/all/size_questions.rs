@@ -63,7 +63,7 @@ fn a_registry_needs_its_rate_times_the_lifetime_plus_a_second() {
 fn by_default_a_registry_is_sized_for_independent_senders() {
     // Even arrivals need exactly 3 * (3 + 1) ids, with which independent senders lose over a tenth.
     let load = "--set traffic.rate_per_s=3 --set registry.valid_for_s=3 --vary registry.max_entries=5..100";
-    assert_eq!(last_good(&run_size(&format!("registry-entries {load}"))[0]), 12.0);
+    assert!((last_good(&run_size(&format!("registry-entries {load}"))[0]) - 12.0).abs() < f64::EPSILON);
     assert!(last_good(&run_as_shipped(&format!("registry-entries {load}"))[0]) > 20.0);
 }
 

@@ -115,6 +115,10 @@ pub struct Outcome {
     pub checkpoints: Vec<[u8; 8]>,
     /// The number of events.
     pub events: u64,
+    /// The events of the repeat that probed the recoveries, if there was one.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub probing_events: u64,
     /// Simulated time covered.
     #[serde(rename = "simulated time")]
     pub covered: SimTime,

@@ -144,6 +144,7 @@ pub fn passing_outcome(seed: u64) -> Outcome {
         Span { label: "process crash, node 1".to_owned(), from: SimTime(300 * MS), until: SimTime(350 * MS) };
     let crashes = ("groundhog-periods-of-crash", Figure::new("Faults", TIMELINE, Shape::Spans(vec![crash])));
     Outcome {
+        probing_events: 0,
         account: Default::default(),
         fingerprint: std::array::from_fn(|index| (seed as u8).wrapping_mul(31).wrapping_add(index as u8 * 7)),
         checkpoints: vec![[1; 8]; 4],

@@ -491,7 +491,7 @@ fn a_log_beyond_a_limit_is_refused() {
         (format!("time,ip\n{}{wide_row}", "0,a\n".repeat(3_000)), "line 3002: the line length"),
         (format!("time\n1\n{}", "        \n".repeat(1 << 17)), "more than 1 MiB of blank lines"),
         (
-            format!("[{}]", "{\"t\":1,\"a\":[{},{},{},{}]},".repeat(6_000_001)),
+            format!("[{}]", "{\"t\":1,\"a\":[{},{},{},{}]},".repeat(7_000_000)),
             "512 MiB and 30,000,000 objects",
         ),
         (("a ".repeat(40_000) + "\n").repeat(2), "found no time"),

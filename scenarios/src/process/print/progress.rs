@@ -103,14 +103,15 @@ impl Progress {
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
     pub fn for_single_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
-        let format_us = |us: u64| duration(us.saturating_mul(1_000));
+        let clock = Arc::new(Mutex::new(RunClock { end_us, last_us: 0, repeats: 0 }));
         let reached = move |_: &ProgressState, text: &mut dyn std::fmt::Write| {
-            let _ =
-                write!(text, "{} of {}", format_us(reached_us.load(Ordering::Relaxed)), format_us(end_us));
+            let mut clock = clock.lock().expect("the lock's holders do not panic");
+            let _ = text.write_str(&clock.describe(reached_us.load(Ordering::Relaxed)));
         };
+
         // The style below replaces the counter of steps, so the unit is not shown.
         let progress = Self::new(None, "runs");
-        if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {reached} simulated") {
+        if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {reached}") {
             progress.bar.set_style(style.with_key("reached", reached));
         }
         progress.bar.enable_steady_tick(TICK_INTERVAL);
@@ -222,9 +223,38 @@ fn log_line(elapsed: Duration, done: u64, total: Option<u64>, unit: &str, failed
     format!("{}, {}{of_total} {unit}{failed}", log_prefix(elapsed), count(done))
 }
 
+/// The simulated time of a single run, and of the repeats that follow it.
+struct RunClock {
+    end_us: u64,
+    last_us: u64,
+    repeats: u64,
+}
+
+impl RunClock {
+    fn describe(&mut self, reached_us: u64) -> String {
+        if reached_us < self.last_us {
+            self.repeats += 1;
+        }
+        self.last_us = reached_us;
+        let [reached, end] = [reached_us, self.end_us].map(|us| duration(us.saturating_mul(1_000)));
+        match self.repeats {
+            0 => format!("{reached} of {end} simulated"),
+            repeats => format!("repeat {repeats}, to time recoveries and find causes: {reached} simulated"),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_single_run_says_when_it_is_repeated() {
+        let mut clock = RunClock { end_us: 9_000_000, last_us: 0, repeats: 0 };
+        assert_eq!(clock.describe(8_000_000), "8.00 s of 9.00 s simulated");
+        assert!(clock.describe(1_000_000).starts_with("repeat 1, "));
+        assert!(clock.describe(600_000_000).starts_with("repeat 1, "));
+    }
 
     #[test]
     fn a_log_line_shows_progress_and_failures() {

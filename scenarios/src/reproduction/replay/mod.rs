@@ -1,8 +1,7 @@
 //! `groundhog replay`: reruns a plan and prints a listing or a sequence diagram.
 //!
-//! The plan is run twice. The first run collects what must be known before printing: its streams, the names
-//! of its messages, and the violation at which the output ends. The second run feeds each event to a
-//! [`Printer`] or a [`Diagram`].
+//! A run feeds each event to a [`Printer`] or a [`Diagram`]. Unless only the last events are listed, an earlier run
+//! collects what must be known before: the streams, the names of the messages, and the violation at which the output ends.
 
 mod disk;
 mod filter;
@@ -101,8 +100,12 @@ fn parse_event_count(text: &str) -> Result<usize, String> {
 }
 
 impl Arguments {
-    /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
+    /// Runs the plan to find its streams, the names of its messages and the verdict's invariant, if they are needed early.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
+        if !self.all && self.around.is_none() && self.stream.is_empty() && !self.draws_diagram(plan) {
+            let until = self.invariant.clone().map_or(Until::Broken, Until::Invariant);
+            return Ok((Filter::new(plan, self, &Traffic::default())?, until, MessageNames::default()));
+        }
         let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.record(line);
             names.take(line);
@@ -297,6 +300,15 @@ fn print_listing(
 ) -> Result<(Outcome, Explanations)> {
     let (outcome, explanations, mut printer) =
         gather_and_explain(plan, run_settings, printer, Printer::on_event)?;
+    // The verdict may name another violation than the first.
+    let until = arguments.end_of_output(plan, &outcome);
+    let position = |until: &Until| outcome.violations.iter().position(|violation| until.is(violation));
+    if printer.until == Until::Broken && position(&until) != position(&printer.until) {
+        let max_events = arguments.max_listed_events(plan);
+        let printer =
+            Printer::new(printer.filter, MessageNames::default(), until, max_events, arguments.json);
+        return print_listing(arguments, plan, run_settings, printer);
+    }
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&final_json_line(plan, &outcome));

@@ -7,20 +7,49 @@ use super::filter::{Filter, stream_name};
 use crate::process::print::escape::escape;
 use crate::process::print::text;
 use groundhog_reports::internal::timeline::{MessageNames, Until, event_line, violation_lines};
-use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_sim::internal::ledger::observer::{Line, Subject};
 use groundhog_sim::outcome::Violation;
+use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
 
 /// With a filter, fewer consecutive hidden events than this get no "not shown" line.
 const MIN_REPORTED_GAP: u64 = 10;
 
+/// An event or a log line that may be printed once the names of all messages are known.
+struct Listed {
+    index: u64,
+    at: SimTime,
+    node: Option<NodeId>,
+    kind: &'static str,
+    streams: Vec<(Subject, &'static str)>,
+    head: String,
+    description: String,
+    broken: Vec<Violation>,
+}
+
+impl Listed {
+    fn new(line: &Line<'_>) -> Self {
+        let head = line.head();
+        Self {
+            index: line.index,
+            at: line.at,
+            node: line.node,
+            kind: line.event.word(),
+            streams: line.subjects.iter().map(|stream| (*stream, line.lane(stream))).collect(),
+            description: line.text.get(head.len()..).unwrap_or_default().trim().to_owned(),
+            head,
+            broken: line.broken.to_vec(),
+        }
+    }
+}
+
 /// Receives every event of a run, and prints those that pass the filter.
 pub struct Printer {
     pub filter: Filter,
     /// Where the listing ends.
     pub until: Until,
-    /// Gives each message one name throughout the listing.
+    /// Gives each message one name throughout the listing. A buffered listing collects the names itself.
     names: MessageNames,
     /// The number of events to show, unless the listing runs to the end.
     max_events: usize,
@@ -28,11 +57,11 @@ pub struct Printer {
     width: usize,
     colour: bool,
     output: BufWriter<Stdout>,
-    /// The index and text of the most recent matching events.
-    buffered: VecDeque<(u64, String)>,
+    /// The most recent matching events, each with its index and after its log lines.
+    buffered: VecDeque<(u64, Vec<Listed>)>,
     /// Log lines since the last matching event. They are printed with the next one, so that they do not count
     /// as events.
-    pending_logs: String,
+    pending_logs: Vec<Listed>,
     /// Whether the violation that ends the listing has occurred.
     is_finished: bool,
     /// The violations that events have caused so far. `finish` adds only the others, from end-of-run checks.
@@ -57,7 +86,7 @@ impl Printer {
             colour: text::colour(),
             output: BufWriter::new(std::io::stdout()),
             buffered: VecDeque::new(),
-            pending_logs: String::new(),
+            pending_logs: Vec::new(),
             is_finished: false,
             reported_violations: Vec::new(),
             matching_events: 0,
@@ -69,20 +98,24 @@ impl Printer {
     /// Prints, buffers or drops the next event.
     pub fn on_event(&mut self, line: &Line<'_>) {
         self.reported_violations.extend(line.broken.iter().cloned());
+        if self.until != Until::End {
+            self.names.take(line);
+        }
         // An alias only declares the name of a message, which `names` already has.
         if self.is_finished || line.alias().is_some() {
             return;
         }
         let passes_filter = self.filter.passes(line);
         if passes_filter && line.is_log() {
-            self.pending_logs += &self.format_event(line);
+            self.pending_logs.push(Listed::new(line));
         } else if passes_filter {
             self.matching_events += 1;
-            let text = std::mem::take(&mut self.pending_logs) + &self.format_event(line);
+            let mut lines = std::mem::take(&mut self.pending_logs);
+            lines.push(Listed::new(line));
             if self.until == Until::End {
-                self.print(line.index, &text);
+                self.print(line.index, &lines);
             } else {
-                self.buffered.push_back((line.index, text));
+                self.buffered.push_back((line.index, lines));
                 let excess = self.buffered.len().saturating_sub(self.max_events);
                 self.buffered.drain(..excess);
             }
@@ -93,11 +126,11 @@ impl Printer {
 
     /// Prints the buffered events and the violations of end-of-run checks.
     pub fn finish(&mut self, total_events: u64, violations: &[Violation]) {
-        for (index, text) in std::mem::take(&mut self.buffered) {
-            self.print(index, &text);
+        for (index, lines) in std::mem::take(&mut self.buffered) {
+            self.print(index, &lines);
         }
         let logs = std::mem::take(&mut self.pending_logs);
-        self.write(&logs);
+        self.write_lines(&logs);
         self.report_gap(total_events);
         // JSON has all violations in its last line, and a finished listing shows nothing after its violation.
         if !self.json && !self.is_finished {
@@ -110,11 +143,17 @@ impl Printer {
         let _ = self.output.flush();
     }
 
-    fn print(&mut self, index: u64, text: &str) {
+    fn print(&mut self, index: u64, lines: &[Listed]) {
         self.report_gap(index);
         self.next_index = index + 1;
         self.printed_events += 1;
-        self.write(text);
+        self.write_lines(lines);
+    }
+
+    fn write_lines(&mut self, lines: &[Listed]) {
+        for line in lines {
+            self.write(&self.format_event(line));
+        }
     }
 
     /// Reports the number of events omitted between the last printed event and the one at `index`.
@@ -135,25 +174,25 @@ impl Printer {
     }
 
     /// Formats one event and its violations.
-    fn format_event(&self, line: &Line<'_>) -> String {
+    fn format_event(&self, line: &Listed) -> String {
         if self.json {
             let streams: Vec<String> =
-                line.subjects.iter().map(|stream| stream_name(stream, line.lane(stream))).collect();
+                line.streams.iter().map(|(stream, lane)| stream_name(stream, lane)).collect();
             let event = serde_json::json!({
                 "index": line.index,
                 "at_us": line.at.as_us(),
                 "node": line.node.map(|node| node.0),
-                "kind": line.event.word(),
+                "kind": line.kind,
                 "stream": if let [stream] = &streams[..] { Some(stream) } else { None },
                 "streams": streams,
-                "text": line.description(),
+                "text": line.description,
                 "broken": line.broken.iter().map(|violation| violation.invariant).collect::<Vec<_>>(),
             });
             return format!("{event}\n");
         }
         format!(
             "{}\n{}",
-            event_line(&line.head(), &self.names.description(line), self.width),
+            event_line(&line.head, &self.names.sentence(line.node, &line.description), self.width),
             self.format_violations(line.broken.iter())
         )
     }

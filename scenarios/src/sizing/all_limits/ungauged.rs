@@ -23,11 +23,12 @@ pub fn needs_raise(limit: &SizedLimit, metrics: &Metrics) -> bool {
 impl Study<'_> {
     /// Runs the seeds until no limit without a gauge loses messages that a higher value would save.
     pub fn run_raising_ungauged(&mut self, runner: &Runner<'_>, seeds: Range<u64>) -> Result<Runs, Stop> {
+        let mut has_longer_lifetime = false;
         loop {
             runner.progress.describe("measuring the peaks".to_owned());
             let runs = self.run_seeds(runner, &self.lifted(), seeds.clone(), Variant::AsPlanned)?;
             for limit in &mut self.limits {
-                note_losses(limit, &runs);
+                note_losses(limit, &runs, has_longer_lifetime);
             }
             let Some(index) = self.limits.iter().position(|limit| needs_raise(limit, &runs.metrics)) else {
                 return Ok(runs);
@@ -43,6 +44,7 @@ impl Study<'_> {
                 None => limit.highest = limit.recommended.unwrap_or(0),
             }
             advice::recommend(&mut self.limits, &self.scenario);
+            has_longer_lifetime = true;
         }
     }
 
@@ -54,15 +56,16 @@ impl Study<'_> {
         seeds: &Range<u64>,
     ) -> Result<Option<u64>, Stop> {
         let SizedLimit { path, recommended, highest, .. } = self.limits[index];
-        let is_lossless = |value: u64| {
+        let try_value = |value: u64| {
             runner.progress.describe(format!("trying {path}={value}"));
             let mut limits = self.limits.clone();
             limits[index].recommended = Some(value);
             advice::outlast_fresh_messages(&mut limits);
             let settings = Vec::from_iter(limits.iter().filter_map(SizedLimit::while_measuring));
             let runs = self.run_seeds(runner, &settings, seeds.clone(), Variant::AsPlanned)?;
-            Ok::<_, Stop>(limits[index].losses(&runs.metrics) <= 0.0)
+            Ok::<_, Stop>(runs.metrics)
         };
+        let is_lossless = |metrics: &Metrics| self.limits[index].losses(metrics) <= 0.0;
         let steps = std::iter::successors(recommended, |value| {
             (*value < highest).then(|| with_headroom(*value).clamp(value + 1, highest))
         });
@@ -70,8 +73,13 @@ impl Study<'_> {
         // The indices of two values. Doubling finds a near one in one run, and tries a costly high one last.
         let mut losing = 0;
         let mut lossless = 1;
-        while !is_lossless(values[lossless])? {
-            if lossless == values.len() - 1 {
+        loop {
+            let metrics = try_value(values[lossless])?;
+            if is_lossless(&metrics) {
+                break;
+            }
+            // A backlog that keeps growing outlasts any lifetime, and each longer one needs a longer run.
+            if metrics.is_overloaded || lossless == values.len() - 1 {
                 return Ok(None);
             }
             losing = lossless;
@@ -79,7 +87,7 @@ impl Study<'_> {
         }
         while lossless - losing > 1 {
             let middle = losing.midpoint(lossless);
-            if is_lossless(values[middle])? {
+            if is_lossless(&try_value(values[middle])?) {
                 lossless = middle;
             } else {
                 losing = middle;
@@ -106,11 +114,12 @@ impl Study<'_> {
 }
 
 /// Records the losses of a limit that has no gauge and still has its present value.
-fn note_losses(limit: &mut SizedLimit, runs: &Runs) {
+fn note_losses(limit: &mut SizedLimit, runs: &Runs, has_longer_lifetime: bool) {
     let losses = limit.losses(&runs.metrics);
     if matches!(limit.usage, Usage::Searched | Usage::Fixed(..)) && limit.measured == 0 && losses > 0.0 {
         limit.lost_share = losses;
-        limit.first_loss_s = first_loss_s(limit, runs);
+        // Losses that only follow from the advice have no time in the user's log, so another limit is named first.
+        limit.first_loss_s = if has_longer_lifetime { None } else { first_loss_s(limit, runs) };
         limit.measured = limit.present.unwrap_or(0);
     }
 }

@@ -47,7 +47,8 @@ impl<O: Oracle> Search<'_, O> {
     /// The boundary that is expected if `estimate` is right. It is exact unless a second attempt would be costly.
     fn around(&self, estimate: i64, boundary: Boundary) -> Boundary {
         let direction = boundary.direction();
-        let next = self.step_from(estimate, direction, 1);
+        // The next whole number, or a round neighbour of a fraction or a very large number.
+        let next = self.step_from(estimate, direction, (self.tolerance(estimate) / 100).max(1));
         if !self.oracle.has_large_runs(boundary.good) {
             return Boundary { good: estimate, bad: next };
         }

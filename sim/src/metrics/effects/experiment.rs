@@ -92,9 +92,11 @@ pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds,
     if effects.is_empty() || !outcome.has_passed() || measured.ended_early_after_us.is_some() {
         return;
     }
+    // The plan itself is repeated too, in its own task order and in the others.
+    let runs = effects.len() as u64 + 1 + OTHER_ORDERS;
+    let events = runs.saturating_mul(outcome.events + outcome.probing_events);
     // Real processes are slow however few events they have.
-    let is_large = plan.protection.is_external()
-        || outcome.events.saturating_mul(effects.len() as u64) > MAX_OPTIONAL_EVENTS;
+    let is_large = plan.protection.is_external() || events > MAX_OPTIONAL_EVENTS;
     let mut laboratory =
         Laboratory { plan, results: Results::of(outcome), run, latencies: None, other_orders: Vec::new() };
     for (kind, effect) in effects {
