@@ -159,7 +159,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = spec.targets()?;
     let bugs = spec.bugs.iter().map(|id| parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
-    targets.iter().for_each(|target| target.note_unchecked_question(&[]));
+    targets.iter().for_each(|target| target.note_unchecked_requirements(&[]));
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     // Skipped work is recorded in two places: the history, from which the seed list has copied it, and the
     // previous results in the output folder.

@@ -122,7 +122,7 @@ impl Arguments {
         }
         let is_single_run = self.is_single_run(&targets);
         for target in &mut targets {
-            target.note_unchecked_question(&self.require);
+            target.note_unchecked_requirements(&self.require);
             target.check_requirements(if is_single_run { &self.require } else { &[] });
             target.scoped_metrics = Requirement::scoped_metrics(&self.require);
             target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);

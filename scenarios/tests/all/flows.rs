@@ -149,3 +149,10 @@ fn a_bottleneck_names_the_change_that_was_tried() {
     assert_exit(&run(load, &format!("{line}=12")), exit::SUCCESS, "a lane window of 16");
     assert_exit(&run(load, &format!("{line}=16")), exit::SUCCESS, "half the links' latency delivers");
 }
+
+#[test]
+fn a_run_says_that_other_settings_waive_the_requirement_of_a_built_in_scenario() {
+    let output = crate::common::groundhog(&["run", "stalled-lane", "--set", "links.latency_us=1ms"]);
+    let notes = crate::common::stderr(&output);
+    assert!(notes.contains("is not checked, because stalled-lane has other settings"), "{notes}");
+}

@@ -1,8 +1,8 @@
 //! Of a large log, `size` simulates only what fills the limits most, and its advice holds for all of the log.
 
-use crate::common::exit::SUCCESS;
+use crate::common::exit::{METRIC_MISSED, SUCCESS};
 use crate::common::folder::Folder;
-use crate::common::{groundhog_in, stdout_json};
+use crate::common::{groundhog_in, stdout, stdout_json};
 use crate::size_advice::{LOG, log};
 use crate::size_limits::limit;
 use rand::{RngExt, SeedableRng};
@@ -166,10 +166,10 @@ fn the_answer_begins_with_a_limit_that_loses_messages_at_the_present_values() {
     assert!(text.contains("registry.max_lifetime_s"), "{text}");
 
     // A short log is repeated, so its backlog never drains, and no lifetime is long enough.
-    let text = stdout(&Folder::with("log.csv", format!("time_ms,sender,size\n{rows}")).run(&command, SLOW));
+    let text =
+        stdout(&Folder::with("log.csv", format!("time_ms,sender,size\n{rows}")).run(&command, METRIC_MISSED));
     assert!(text.starts_with("The recommended values are not confirmed"), "{text}");
 }
-
 
 #[test]
 fn the_disk_for_full_tables_holds_them() {

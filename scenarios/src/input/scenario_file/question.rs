@@ -38,6 +38,8 @@ pub struct FileRequirements {
     pub of_each_seed: Vec<Requirement>,
     /// Only `size` checks these.
     pub of_question: Vec<Requirement>,
+    /// Those of a built-in scenario whose settings the user has changed.
+    pub waived: Vec<Requirement>,
 }
 
 impl FileRequirements {
@@ -56,6 +58,7 @@ impl FileRequirements {
             reader.read(REQUIRE, |list| read_list(list, |value| parse_string(value, parse)))?;
         Ok(Self {
             of_each_seed: of_each_seed.unwrap_or_default(),
+            waived: Vec::new(),
             of_question: Question::read(reader)?.require,
         })
     }

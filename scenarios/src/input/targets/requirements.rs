@@ -21,18 +21,26 @@ impl Target {
         self.checks_requirements = true;
     }
 
-    /// Prints the requirements of `[question]` that neither the file nor the command line repeats.
-    pub fn note_unchecked_question(&self, given: &[Requirement]) {
-        let checked = || given.iter().chain(&self.requirements.of_each_seed);
-        for Requirement { text: unchecked, .. } in &self.requirements.of_question {
-            if checked().all(|other| other.text != *unchecked) {
-                let note = format!("{unchecked} in [question] of {} is only for `size`", self.argument);
-                text::err(format_args!(
-                    "note: {}, and is not checked; a top-level `require` is\n",
-                    one_line(&note)
-                ));
+    /// Prints the requirements that do not apply, unless the file or the command line repeats them.
+    pub fn note_unchecked_requirements(&self, given: &[Requirement]) {
+        let name = &self.argument;
+        let note_each = |requirements: &[Requirement], remark: &str| {
+            for Requirement { text: unchecked, .. } in requirements {
+                if given.iter().chain(&self.requirements.of_each_seed).all(|other| other.text != *unchecked) {
+                    text::err(format_args!("note: {}\n", one_line(&format!("{unchecked} {remark}"))));
+                }
             }
-        }
+        };
+        note_each(
+            &self.requirements.of_question,
+            &format!(
+                "in [question] of {name} is only for `size`, and is not checked; a top-level `require` is"
+            ),
+        );
+        note_each(
+            &self.requirements.waived,
+            &format!("is not checked, because {name} has other settings; add it with --require"),
+        );
     }
 
     /// The requirements that a run of `plan` must meet. It has none if random settings have changed the scenario.

@@ -19,6 +19,7 @@ use groundhog_sim::internal::quantity::Unit;
 use groundhog_sim::internal::words::{count, counted};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -278,6 +279,7 @@ impl Arrivals {
         self.check_span(form)?;
         self.review_columns(form);
         self.review_senders();
+        self.review_ports();
         let mut log = Log::default();
         log.resolution = if has_counts {
             Resolution::Counts
@@ -330,6 +332,23 @@ impl Arrivals {
         self.rows.retain(|row| self.selected_us.contains(&row.us));
         self.remarks.rows_outside_period = all_rows - self.rows.len();
         Ok(())
+    }
+
+    /// Ports can tell apart the peers on one host, or only the connections of one client. Only the user knows which.
+    fn review_ports(&mut self) {
+        let is_named = self.columns.named().any(|(field, _)| field == Field::Sender);
+        let addresses = self.sent.iter().filter_map(|(_, name)| name.parse::<SocketAddr>().ok());
+        let mut hosts = Vec::from_iter(addresses.map(|address| address.ip()));
+        hosts.sort_unstable();
+        if !is_named
+            && self.columns.pattern.is_empty()
+            && let Some([host, _]) = hosts.array_windows().find(|[host, next]| host == next)
+        {
+            self.remarks.doubt(&format!(
+                "Each port of {host} counts as a sender. If that is right, name the column with \
+                 traffic.columns=sender=NAME. If not, leave out the port with traffic.pattern."
+            ));
+        }
     }
 
     /// Checks what only all rows together show.

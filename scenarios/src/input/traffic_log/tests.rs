@@ -283,6 +283,17 @@ impl std::io::Read for Trickle<'_> {
 }
 
 #[test]
+fn senders_that_differ_only_in_their_port_are_doubtful_unless_their_column_is_named() {
+    let is_doubtful = |other: &str, columns| {
+        let (_, remarks) = read(&format!("time,client\n0,10.0.0.1:4000\n1,{other}\n"), columns).unwrap();
+        remarks.contains("Each port of 10.0.0.1")
+    };
+    assert!(is_doubtful("10.0.0.1:4001", ""));
+    assert!(!is_doubtful("10.0.0.1:4001", "sender=client"));
+    assert!(!is_doubtful("10.0.0.2:4001", ""));
+}
+
+#[test]
 fn the_size_of_a_read_does_not_matter() {
     let others = [("[{\"t\":-1.5e0,\"a\":{}} , {\"t\":2}]", ""), ("time\r1\r2\r", "")];
     for (text, columns) in SAMPLES.into_iter().chain(others) {
