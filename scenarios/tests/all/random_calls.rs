@@ -1,4 +1,4 @@
-//! Random calls find injected bugs without a model, and their plans are validated and compared like any other.
+//! Random calls find injected bugs by their rules or by a model, and their plans are validated and compared like any other.
 
 use crate::common::exit;
 use crate::common::folder::Folder;
@@ -56,6 +56,31 @@ fn an_engine_in_memory_may_forget_a_message_only_at_a_restart() {
 }
 
 #[test]
+fn the_models_of_the_registry_and_of_receipts_check_the_calls() {
+    let two_messages = json!({"do": "receive", "with": {"more": 1}});
+    let late_receipt = json!({"do": "send", "with": {"at_window_end": 1}});
+    for (open, call, bug, model) in [
+        (
+            json!({"do": "open-registry", "with": {"max_entries": 1}}),
+            two_messages,
+            "evicts-oldest",
+            "registry",
+        ),
+        (
+            json!({"do": "open-receipts", "with": {"ordinary_window_ms": 100}}),
+            late_receipt,
+            "late-receipt-counts",
+            "receipts",
+        ),
+    ] {
+        let folder = folder_with(&[open, call, json!({"do": "receive", "with": {}})]);
+        folder.run("run plan.json", exit::SUCCESS);
+        let with_bug = format!("run plan.json --bug {bug} --no-shrink");
+        folder.assert_prints(&with_bug, exit::FAILED, &format!("{model}/matches-model"));
+    }
+}
+
+#[test]
 fn a_minimal_case_names_only_the_arguments_that_matter() {
     let receive = json!({"do": "receive", "name": "m", "with": {"sequence": 1, "bytes": 9}});
     let repeat = json!({"do": "repeat", "name": "m", "with": {"handler_ms": 3}});
@@ -68,7 +93,20 @@ fn a_minimal_case_names_only_the_arguments_that_matter() {
 #[test]
 fn missed_faults_suggest_no_key_that_the_scenario_rejects() {
     let folder = Folder::with("empty", "");
-    folder.assert_prints("run random-calls --seed 6 -v", exit::SUCCESS, "met no trigger or disk operation)");
+    folder.assert_prints("run random-calls --seed 5 -v", exit::SUCCESS, "met no trigger or disk operation)");
+}
+
+#[test]
+fn a_setting_is_zero_only_if_it_is_listed_as_such() {
+    let receive = json!({"do": "receive", "with": {"sequence": 1, "shows_nothing": 1, "ahead_ms": 1_000}});
+    let folder = |open| folder_with(&[open, receive.clone()]);
+    // The minimal cases of 0.1.13 have a 0 for each setting that does not matter.
+    let with_default = folder(json!({"do": "open-guard", "with": {"max_skew_ms": 0}}));
+    with_default.assert_prints("run plan.json", exit::SUCCESS, "1 delivered");
+    let at_zero = folder(json!({"do": "open-guard", "with": {}, "at_zero": ["max_skew_ms"]}));
+    at_zero.assert_prints("run plan.json", exit::INCOMPLETE, "refused future 1");
+    let invalid = folder_with(&[json!({"do": "open-guard", "with": {}, "at_zero": ["lease_length"]})]);
+    invalid.assert_prints("run plan.json", exit::ERROR, "`lease_length` must be at least 1");
 }
 
 #[test]
@@ -77,6 +115,9 @@ fn a_wrong_call_is_rejected() {
         (json!({"do": "repeat", "name": "m", "with": {}}), "needs the name of an earlier `receive`"),
         (json!({"do": "tend", "with": {"bytes": 1}}), "`bytes` is no argument of this call; use"),
         (json!({"do": "send", "with": {"account": 8}}), "`account` can be at most 7"),
+        (json!({"do": "send", "with": {"more": -1}}), "`more` must be at least 0"),
+        (json!({"do": "send", "with": {}, "at_zero": ["mroe"]}), "`mroe` is no argument of this call"),
+        (json!({"do": "send", "with": {"more": 1}, "at_zero": ["more"]}), "cannot be in `at_zero`"),
         (json!({"do": "open-guard", "with": {}}), "in its first action, and in no other"),
     ] {
         let folder = folder_with(&[json!({"do": "open-guard", "with": {}}), call]);

@@ -1,8 +1,10 @@
-//! Helpers for the edge calls of guard, registry and receipts.
+//! Helpers for the edge calls of the guard, and for the scripted cases of receipts.
 //!
 //! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. An *edge call* is one
 //! that a node makes directly to its engine with input at those edges. The caller only chooses input, and the
 //! reference model judges the result. The keys `probes` and `probe_floods` enable them.
+
+#![cfg_attr(not(feature = "guard"), allow(dead_code))]
 
 use crate::plan::Dice;
 use crate::program::Peer;

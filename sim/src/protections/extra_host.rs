@@ -1,4 +1,4 @@
-//! The [`Host`] of a second engine that a node runs only for edge calls.
+//! The [`Host`] of a second engine that a node runs only for random calls or scripted cases.
 //!
 //! The second engine shares the node's clocks, tasks and disk. Only its reports are treated differently.
 

@@ -3,7 +3,7 @@
 //! A scenario or plan holds its protection as a value, and a run uses only that value. Tests can therefore run different
 //! protections in parallel without registering them. The process-wide list is for commands, which read ids from files.
 
-#[cfg(all(feature = "streams", feature = "guard", feature = "registry", feature = "receipts"))]
+#[cfg(any(feature = "registry", feature = "receipts"))]
 mod calls;
 #[cfg(any(feature = "guard", feature = "registry", feature = "receipts"))]
 mod edge_calls;

@@ -14,7 +14,7 @@ static REGISTERED: OnceLock<Mutex<&'static [Protected]>> = OnceLock::new();
 fn default_list() -> Vec<Protected> {
     let calls = [
         #[cfg(all(feature = "streams", feature = "guard", feature = "registry", feature = "receipts"))]
-        super::calls::Calls::default().into(),
+        super::calls::protection::Calls::default().into(),
     ];
     built_in().into_iter().chain(calls).collect()
 }

@@ -1,24 +1,16 @@
-//! The actions of a plan. An argument that is left out or 0 is that of an honest, timely peer, so the shrinker leaves
-//! only those that matter.
+//! A call as a plan stores it, and its validation.
 
-use super::engine::{Argument, Engine, NETWORK, Unit};
-use super::{guard, receipts, registry, streams};
-use crate::plan::{ClockFault, FaultKind, Plan, PlanError, When, check::ensure};
-use crate::units::{ActionId, EPOCH_MS, MessageId, NodeId, SimTime};
+use super::arguments::{ARG, Argument, Arguments};
+use super::engine::{Engine, NETWORK};
+use crate::plan::Action;
+use crate::units::{ActionId, MessageId, NodeId, SimTime};
 use groundhog_engine::{identity::NetworkId, units::WallMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::{fmt, sync::Arc};
+use std::{fmt, ops::RangeInclusive, sync::Arc};
 
 /// Which messages a call has, in every engine.
-const MESSAGES: &[Argument] = &[
-    // Further messages, which arrive at once and take turns among further accounts.
-    ("more", Unit::Count),
-    ("more_accounts", Unit::Count),
-    ("account", Unit::UpTo(7)),
-];
-const SEQUENCE: Argument = ("sequence", Unit::UpTo(u32::MAX as u64));
-const CANCELLATION: Argument = ("cancel_us", Unit::UpTo(600_000_000));
+const MESSAGES: &[Argument] = &[ARG.more, ARG.more_accounts, ARG.account];
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -37,15 +29,8 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// The engine that it opens, if any.
-    pub const fn engine(self) -> Option<&'static Engine> {
-        match self {
-            Self::OpenStreams => Some(&streams::ENGINE),
-            Self::OpenGuard => Some(&guard::ENGINE),
-            Self::OpenRegistry => Some(&registry::ENGINE),
-            Self::OpenReceipts => Some(&receipts::ENGINE),
-            Self::Receive | Self::Repeat | Self::Send | Self::Tend => None,
-        }
+    pub const fn opens(self) -> bool {
+        !matches!(self, Self::Receive | Self::Repeat | Self::Send | Self::Tend)
     }
 
     /// `None` if the engine has no such call.
@@ -53,17 +38,13 @@ impl Verb {
         let own = engine.other_calls.iter().find(|(verb, _)| *verb == self).map(|(_, arguments)| *arguments);
         match (self, own) {
             (Self::Receive, _) => {
-                [MESSAGES, engine.content, engine.delivery, &[SEQUENCE, CANCELLATION]].concat()
+                [MESSAGES, engine.content, engine.delivery, &[ARG.sequence, ARG.cancel_us]].concat()
             }
-            (Self::Repeat, _) => [engine.delivery, &[CANCELLATION]].concat(),
-            (Self::Send, Some(own)) => [MESSAGES, own, &[CANCELLATION]].concat(),
-            (_, Some(own)) => [own, &[CANCELLATION]].concat(),
+            (Self::Repeat, _) => [engine.delivery, &[ARG.cancel_us]].concat(),
+            (Self::Send, Some(own)) => [MESSAGES, own, &[ARG.cancel_us]].concat(),
+            (_, Some(own)) => [own, &[ARG.cancel_us]].concat(),
             (Self::Send | Self::Tend, None) => return None,
-            _ => engine
-                .settings()
-                .iter()
-                .map(|setting| (setting.name, Unit::UpTo(setting.largest())))
-                .collect(),
+            _ => Vec::new(),
         }
         .into()
     }
@@ -76,10 +57,49 @@ pub struct Call {
     pub verb: Verb,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    pub with: BTreeMap<String, u64>,
+    /// The shrinker sets a number to 0 instead of removing it, so a 0 here counts as left out.
+    with: BTreeMap<String, i64>,
+    /// The arguments or settings whose value is 0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    at_zero: Vec<String>,
 }
 
-/// A sentence without its subject. The shrinker sets arguments to 0 instead of removing them, so those are left out.
+impl Call {
+    pub fn new(verb: Verb, name: String, values: BTreeMap<&str, i64>) -> Self {
+        let values = values.into_iter().map(|(name, value)| (name.to_owned(), value));
+        let (zeros, with): (BTreeMap<_, _>, _) = values.partition(|(_, value)| *value == 0);
+        Self { verb, name, with, at_zero: zeros.into_keys().collect() }
+    }
+
+    fn values(&self) -> BTreeMap<String, i64> {
+        let given = self.with.clone().into_iter().filter(|(_, value)| *value != 0);
+        given.chain(self.at_zero.iter().map(|name| (name.clone(), 0))).collect()
+    }
+
+    /// Checks each name and value against the allowed `ranges`.
+    fn check(&self, ranges: &[(&str, RangeInclusive<i64>)]) -> Result<(), String> {
+        let values = self.values();
+        for name in self.with.keys().chain(&self.at_zero) {
+            let Some((_, range)) = ranges.iter().find(|(known, _)| known == name) else {
+                let known = Vec::from_iter(ranges.iter().map(|(known, _)| *known)).join(", ");
+                return Err(format!("`{name}` is no argument of this call; use {known}"));
+            };
+            return Err(match values.get(name) {
+                Some(value) if value > range.end() => format!("`{name}` can be at most {}", range.end()),
+                Some(value) if value < range.start() => {
+                    format!("`{name}` must be at least {}", range.start())
+                }
+                Some(0) if self.with.get(name).is_some_and(|other| *other != 0) => {
+                    format!("`{name}` has a value in `with`, so it cannot be in `at_zero`")
+                }
+                _ => continue,
+            });
+        }
+        Ok(())
+    }
+}
+
+/// A sentence without its subject.
 impl fmt::Display for Call {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self.verb {
@@ -96,7 +116,7 @@ impl fmt::Display for Call {
             write!(formatter, " {}", self.name)?;
         }
         let mut separator = " with";
-        for (name, value) in self.with.iter().filter(|(_, value)| **value > 0) {
+        for (name, value) in self.values() {
             write!(formatter, "{separator} {name}={value}")?;
             separator = ",";
         }
@@ -114,7 +134,9 @@ pub struct Step {
     pub wall: WallMs,
     /// The earlier call whose messages it repeats.
     original: Option<Arc<Step>>,
-    with: BTreeMap<String, u64>,
+    pub with: Arguments,
+    /// Empty unless it opens an engine.
+    pub settings: BTreeMap<String, i64>,
 }
 
 /// One message of a step.
@@ -134,32 +156,28 @@ impl Input {
 }
 
 impl Step {
-    pub fn get(&self, name: &str) -> u64 {
-        self.with.get(name).copied().unwrap_or(0)
-    }
-
-    pub fn get_or(&self, name: &str, default: u64) -> u64 {
-        if self.has(name) { self.get(name) } else { default }
-    }
-
-    pub fn has(&self, name: &str) -> bool {
-        self.get(name) > 0
-    }
-
     pub fn is_forged(&self) -> bool {
-        self.has("flipped_bit") || self.has("other_network")
+        self.with.flipped_bit.is_some() || self.with.other_network
     }
 
     pub fn network(&self) -> NetworkId {
-        if self.has("other_network") { NetworkId(!NETWORK.0) } else { NETWORK }
+        if self.with.other_network { NetworkId(!NETWORK.0) } else { NETWORK }
     }
 
     pub fn tampered(&self, bytes: &bytes::Bytes) -> bytes::Bytes {
-        let Some(bit) = self.get("flipped_bit").checked_sub(1) else { return bytes.clone() };
+        let Some(bit) = self.with.flipped_bit.map(|bit| bit.get() - 1) else { return bytes.clone() };
         let mut bytes = bytes.to_vec();
         let index = (bit / 8) as usize % bytes.len();
         bytes[index] ^= 1 << (bit % 8);
         bytes.into()
+    }
+
+    /// Flips the `lookalike_bit`, if any, in the concatenation of `fields`.
+    pub fn make_lookalike(&self, fields: &mut [&mut [u8]]) {
+        if let Some(bit) = self.with.lookalike_bit.map(|bit| bit.get() - 1) {
+            let byte = fields.iter_mut().flat_map(|field| field.iter_mut()).nth(bit as usize / 8);
+            *byte.expect("the argument's unit fits the fields") ^= 1 << (bit % 8);
+        }
     }
 
     /// The call that has created the messages.
@@ -169,71 +187,58 @@ impl Step {
 
     pub fn inputs(self: &Arc<Self>) -> impl Iterator<Item = Input> {
         let Step { action, wall, .. } = *self.creator();
-        let accounts = self.get("more_accounts") + 1;
-        (0..=self.get("more")).map(move |ordinal| Input {
+        let accounts = self.with.more_accounts + 1;
+        (0..=self.with.more).map(move |ordinal| Input {
             step: Arc::clone(self),
             id: MessageId { action, ordinal: ordinal as u32 },
-            account: self.get("account") + ordinal % accounts,
-            sequence: self.get("sequence") + ordinal / accounts,
-            stamped: WallMs(wall.plus_ms(self.get("ahead_ms")).0.saturating_sub(self.get("behind_ms"))),
+            account: self.with.account + ordinal % accounts,
+            sequence: self.with.sequence + ordinal / accounts,
+            stamped: WallMs(wall.plus_ms(self.with.ahead_ms).0.saturating_sub(self.with.behind_ms)),
         })
     }
 }
 
-/// Peers follow the steps of the node's clock. Otherwise the first step would make all later messages untimely.
-fn wall_at(plan: &Plan, stepped_node: NodeId, at_us: u64) -> WallMs {
-    let steps = plan.faults.iter().filter_map(|fault| match (&fault.at, &fault.kind) {
-        (When::Time { us }, FaultKind::Clock { node, fault: ClockFault::Step { by_ms } }) => {
-            (*node == stepped_node && *us <= at_us).then_some(*by_ms)
-        }
-        _ => None,
-    });
-    WallMs(steps.fold(EPOCH_MS + at_us / 1_000, u64::saturating_add_signed))
+/// Validates the calls of one engine, in their order.
+pub struct StepReader {
+    engine: &'static Engine,
+    by_name: BTreeMap<String, Arc<Step>>,
 }
 
-/// Validates the actions, and returns the step of each.
-pub fn steps(plan: &Plan) -> Result<Vec<Arc<Step>>, PlanError> {
-    ensure(plan.config.fields().is_empty(), "config", "the settings of a node belong in its first action")?;
-    let mut engines = BTreeMap::new();
-    let mut by_name: BTreeMap<_, Arc<Step>> = BTreeMap::new();
-    let mut steps = Vec::new();
-    for action in &plan.actions {
-        let location = format!("action {}", action.id.0);
-        let node = action.node;
-        let Call { verb, name, mut with } =
-            action.act.read().map_err(|error| PlanError::wrong(&location, error))?;
-        let problem = "a node opens its engine in its first action, and in no other";
-        let engine = engines.get(&node).copied().xor(verb.engine());
-        let engine = engine.ok_or_else(|| PlanError::wrong(&location, problem))?;
-        engines.insert(node, engine);
-        let arguments = verb
-            .arguments(engine)
-            .ok_or_else(|| PlanError::wrong(&location, "the node's engine has no such call"))?;
-        for (name, value) in &with {
-            let Some((_, unit)) = arguments.iter().find(|(known, _)| known == name) else {
-                let known = Vec::from_iter(arguments.iter().map(|(known, _)| *known)).join(", ");
-                return Err(PlanError::wrong(
-                    &location,
-                    format!("`{name}` is no argument of this call; use {known}"),
-                ));
-            };
-            let largest = unit.largest();
-            ensure(*value <= largest, &location, format_args!("`{name}` can be at most {largest}"))?;
+impl StepReader {
+    pub const fn new(engine: &'static Engine) -> Self {
+        Self { engine, by_name: BTreeMap::new() }
+    }
+
+    pub fn read(&mut self, action: &Action, wall: WallMs) -> Result<Arc<Step>, String> {
+        let call: Call = action.act.read().map_err(|error| error.to_string())?;
+        let verb = call.verb;
+        let arguments = verb.arguments(self.engine).ok_or("the node's engine has no such call")?;
+        let mut values = call.values();
+        let mut settings = BTreeMap::new();
+        if verb.opens() {
+            let declared = self.engine.settings().into_iter();
+            call.check(&Vec::from_iter(declared.map(|setting| (setting.name, setting.range))))?;
+            settings.append(&mut values);
+        } else {
+            let range = |argument: &Argument| (argument.name, 0..=argument.unit.largest().cast_signed());
+            call.check(&Vec::from_iter(arguments.iter().map(range)))?;
         }
-        let original = by_name.get(&(node, name.clone())).cloned();
-        let problem = "a `repeat` needs the name of an earlier `receive`, and no other call may use that";
-        ensure(original.is_some() == (verb == Verb::Repeat), &location, problem)?;
-        let wall = wall_at(plan, node, action.at_us);
-        if let Some(original) = &original {
-            let content = MESSAGES.iter().chain(engine.content).chain([&SEQUENCE]);
-            with.extend(content.map(|&(name, _)| (name.to_owned(), original.get(name))));
+        let original = self.by_name.get(&call.name).cloned();
+        if original.is_some() != (verb == Verb::Repeat) {
+            return Err(
+                "a `repeat` needs the name of an earlier `receive`, and no other call may use that".into()
+            );
+        }
+        let mut with = original.as_ref().map_or_else(Arguments::default, |original| original.with.clone());
+        for Argument { name, set, .. } in arguments {
+            set(&mut with, values.get(name).map(|value| value.unsigned_abs()));
         }
         let at = SimTime::from_us(action.at_us);
-        let step = Arc::new(Step { action: action.id, node, verb, at, wall, original, with });
-        if verb == Verb::Receive && !name.is_empty() {
-            by_name.insert((node, name), Arc::clone(&step));
+        let step =
+            Arc::new(Step { action: action.id, node: action.node, verb, at, wall, original, with, settings });
+        if verb == Verb::Receive && !call.name.is_empty() {
+            self.by_name.insert(call.name, Arc::clone(&step));
         }
-        steps.push(step);
+        Ok(step)
     }
-    Ok(steps)
 }

@@ -1,17 +1,28 @@
 //! Makes the calls of one boot, and checks their results against what the node has done before.
 
 use super::call::{Input, Step, Verb};
-use super::engine::Target;
-use super::{Case, Rule, Run, receipts, streams};
+use super::engine::{Engine, Target};
+use super::settings::Settings;
 use crate::accounts::derive_key;
 use crate::program::{NodeEvent, Peer, transport::inboxes::Queue};
+use crate::protections::extra_host::extra_host;
 use crate::units::{ActionId, Life, MessageId};
-use crate::world::Node;
-use futures_util::future::{join_all, poll_fn, select};
+use futures_util::future::{BoxFuture, join_all, pending, select};
+use groundhog_engine::host::Host;
 use groundhog_engine::identity::{Did, signing::KeyPair};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::{task::Poll, time::Duration};
+use std::time::Duration;
+
+#[derive(Clone, Copy)]
+pub enum Rule {
+    Authentic,
+    AtMostOnce,
+    Ends,
+}
+
+/// A case of a rule, and how the node has violated it, if it has.
+pub struct Case(pub Rule, pub Option<String>);
 
 /// What outlives the crashes of a node.
 #[derive(Default)]
@@ -25,8 +36,27 @@ pub struct History {
     keys: BTreeMap<u64, KeyPair>,
     /// The last sequence of each issued range, by its counter and its first sequence.
     issued: BTreeMap<([u64; 2], u64), u64>,
-    pub mail: Vec<streams::CarriedMail>,
-    pub invitations: receipts::Invitations,
+    #[cfg(feature = "streams")]
+    pub mail: Vec<super::streams::CarriedMail>,
+    pub invitations: Invitations,
+}
+
+/// Numbers the invitations to each account from 1.
+#[derive(Default)]
+pub struct Invitations {
+    latest: BTreeMap<u64, u128>,
+    answered: BTreeMap<MessageId, u128>,
+}
+
+impl Invitations {
+    pub fn next(&mut self, account: u64) -> u128 {
+        *self.latest.entry(account).and_modify(|last| *last += 1).or_insert(1)
+    }
+
+    /// A reply answers the invitation that was the latest when it first arrived.
+    pub fn answered_by(&mut self, reply: &Input) -> u128 {
+        *self.answered.entry(reply.id).or_insert(*self.latest.entry(reply.account).or_default())
+    }
 }
 
 /// When a node may act on a message again.
@@ -43,6 +73,8 @@ pub struct Caller {
     pub peer: Peer,
     pub account: Did,
     pub history: Arc<Mutex<History>>,
+    /// The number of an [extra](super::extra) engine. Its messages are not those of the run, so only a model sees them.
+    pub extra: Option<u32>,
 }
 
 /// A panic of the engine is a violation, and must not end the run.
@@ -50,37 +82,39 @@ pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub async fn live(node: Node) {
-    let (open, history) = node.shared().with(|world| {
-        let Run { steps, histories } = world.protection_state();
-        (steps.iter().find(|step| step.node == node.id()).cloned(), Arc::clone(&histories[node.id().index()]))
-    });
-    let Some(open) = open else { return node.ready(None) };
-    let peer = Peer { node };
-    let caller = Caller { account: peer.key_pair().public().did(), peer, history };
-    let engine = open.verb.engine().expect("the plan is valid");
-    let opener = (engine.configure)(&mut |name, _, default| open.get_or(name, default));
-    let Some(target) = opener(caller.clone()).await else {
-        return caller.peer.exit_and_restart("open-failed");
-    };
-    caller.peer.ready();
-    loop {
-        let step = poll_fn(|context| {
-            locked(&caller.history).waiting.pop(context.waker()).map_or(Poll::Pending, Poll::Ready)
-        })
-        .await;
-        locked(&caller.history).running.insert(step.action);
-        caller.peer.start("caller", caller.clone().perform(Arc::clone(&target), step));
-    }
-}
-
 impl Caller {
+    pub fn new(peer: Peer, history: Arc<Mutex<History>>, extra: Option<u32>) -> Self {
+        Self { account: peer.key_pair().public().did(), peer, history, extra }
+    }
+
+    pub fn host(&self) -> Host {
+        if self.extra.is_some() { extra_host(&self.peer) } else { self.peer.host().clone() }
+    }
+
+    pub async fn open(&self, engine: &Engine, opening: &Step) -> Option<Arc<dyn Target>> {
+        let opener =
+            (engine.configure)(&mut Settings { given: opening.settings.clone(), ..Settings::default() });
+        opener(self.clone()).await
+    }
+
+    pub fn start(&self, target: &Arc<dyn Target>, step: Arc<Step>) {
+        locked(&self.history).running.insert(step.action);
+        self.peer.start("caller", self.clone().perform(Arc::clone(target), step));
+    }
+
+    pub fn cancellation(&self, step: &Step) -> BoxFuture<'static, ()> {
+        match step.with.cancel_us {
+            Some(cancel_us) => self.peer.host().sleep(Duration::from_micros(cancel_us)),
+            None => Box::pin(pending()),
+        }
+    }
+
     async fn perform(self, target: Arc<dyn Target>, step: Arc<Step>) {
         let calls = join_all(Vec::from_iter(step.inputs().map(|input| self.call(&*target, input))));
-        if step.has("cancel_us") {
-            select(calls, self.peer.host().sleep(Duration::from_micros(step.get("cancel_us")))).await;
-        } else {
+        if target.cancels_its_calls() {
             calls.await;
+        } else {
+            select(calls, self.cancellation(&step)).await;
         }
         locked(&self.history).running.remove(&step.action);
     }
@@ -96,19 +130,31 @@ impl Caller {
         locked(&self.history).keys.entry(account).or_insert_with(derive).clone()
     }
 
-    /// The run waits for a slow application, so that it is not taken for a call that never ends.
     pub async fn stall(&self, ms: u64) {
-        if ms > 0 {
-            let time = Duration::from_millis(ms);
+        self.stall_for(Duration::from_millis(ms)).await;
+    }
+
+    /// The run waits for a slow application, so that it is not taken for a call that never ends.
+    pub async fn stall_for(&self, time: Duration) {
+        if time.is_zero() {
+            return;
+        }
+        if self.extra.is_none() {
             self.peer.node.alive(|world| world.await_until(world.now().plus_ns(time.as_nanos() as u64)));
-            self.peer.host().sleep(time).await;
+        }
+        self.peer.host().sleep(time).await;
+    }
+
+    fn record(&self, event: &NodeEvent) {
+        if self.extra.is_none() {
+            self.peer.record_event(event);
         }
     }
 
     pub fn refused(&self, Input { id: message, step, .. }: &Input, why: &'static str) {
         let copy = u32::from(step.verb == Verb::Repeat);
         let life = self.peer.life();
-        self.peer.record_event(&NodeEvent::Refused {
+        self.record(&NodeEvent::Refused {
             message: *message,
             node: step.node,
             life,
@@ -124,7 +170,7 @@ impl Caller {
         self.peer.observe(&Case(Rule::Authentic, violation));
         let copy = u32::from(step.verb == Verb::Repeat);
         let life = self.peer.life();
-        self.peer.record_event(&NodeEvent::Acted {
+        self.record(&NodeEvent::Acted {
             message: *message,
             node: step.node,
             life,

@@ -1,4 +1,4 @@
-//! Generates the settings, calls and faults of each node.
+//! Generates the settings, calls and faults of one engine.
 //!
 //! A defect usually needs a few unusual things together, and nothing else in the way. So each node first samples
 //!
@@ -9,20 +9,23 @@
 //!
 //! Every argument is then sampled anew for each call.
 
+use super::arguments::{ARG, Argument};
 use super::call::{Call, Verb};
 use super::engine::{Engine, Unit};
-use crate::plan::keys::TIME;
-use crate::plan::{Action, ClockFault, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, When};
-use crate::units::{ActionId, NodeId};
+use super::settings::Setting;
+use crate::plan::{ClockFault, Death, Dice, DiskFault, DiskOperation, FaultKind};
+use crate::units::NodeId;
 use std::collections::BTreeMap;
 
-/// The weights follow the number of things that can interact in each engine.
-const OPENINGS: [(Verb, u32); 4] =
-    [(Verb::OpenStreams, 12), (Verb::OpenGuard, 3), (Verb::OpenRegistry, 1), (Verb::OpenReceipts, 1)];
-
 /// The options of honest traffic, which every node uses, and those that two nodes in three use. The others are rare.
-const USUAL: [&str; 3] = ["more", "bytes", "handler_ms"];
-const COMMON: [&str; 5] = ["pause", "gap", "held_ahead_ms", "flipped_bit", "rewind"];
+const USUAL: [&str; 3] = [ARG.more.name, ARG.bytes.name, ARG.handler_ms.name];
+const COMMON: [&str; 5] = ["pause", "gap", ARG.held_ahead_ms.name, ARG.flipped_bit.name, "rewind"];
+
+/// The share of the nodes that have one setting at one of these values, if it allows that. The large ones would
+/// change in a narrower integer.
+const EXTREME_PER_MILLE: u64 = 150;
+const EXTREMES: [i64; 8] =
+    [i64::MIN, -1, 0, 1 << 16, (1 << 16) * 1_000 + 1, 1 << 32, (1 << 32) + 1, i64::MAX];
 
 const LATEST_STEP_US: u64 = 80 * 86_400_000_000;
 
@@ -39,36 +42,35 @@ const BYTES_PER_WORK: u64 = 4_096;
 const MAGNITUDES: [(Unit, u64, u64); 3] =
     [(Unit::Count, 64, 10_000), (Unit::Bytes, 16_384, 4 << 20), (Unit::Ms, u64::MAX, u64::MAX)];
 
-pub fn add_calls_and_faults(draft: &mut Draft) {
-    draft.report_unused(&[TIME.chaos_ms.path], "the random calls decide how long faults last");
-    let settle_us = draft.end_us - draft.chaos_us;
-    draft.chaos_us = 0;
-    for node in 0..draft.scenario.nodes as u16 {
-        let mut dice = draft.dice("calls", node.into());
-        let opening = dice.weighted(&OPENINGS);
+/// Calls and faults, each after its time in microseconds. A fault may have an end too.
+#[derive(Default)]
+pub struct Timeline {
+    pub calls: Vec<(u64, Call)>,
+    pub faults: Vec<(u64, Option<u64>, FaultKind)>,
+}
+
+impl Timeline {
+    /// The first call opens the engine. Without a `faulty_node`, there are no faults and more flawed messages.
+    pub fn generate(engine: &'static Engine, mut dice: Dice, faulty_node: Option<NodeId>) -> Self {
         // Large nodes take about half of the time.
         let large_unit = dice.weighted(&[(None, 92), (Some(Unit::Bytes), 6), (Some(Unit::Count), 2)]);
         let mut generator = Generator {
-            engine: opening.engine().expect("it opens one"),
+            engine,
             work_left: if large_unit.is_some() { LARGE_WORK } else { SMALL_WORK },
-            density: dice.between(50, 250),
+            density: dice.between(50, if faulty_node.is_some() { 250 } else { 750 }),
             dice,
             rates: BTreeMap::new(),
             weights: BTreeMap::new(),
             magnitudes: BTreeMap::new(),
             clock_offset_ms: 0,
             received: Vec::new(),
+            timeline: Self::default(),
         };
-        let with = generator.settings(large_unit);
-        add_action(draft, NodeId(node), 0, &Call { verb: opening, name: String::new(), with });
-        generator.add_steps(draft, NodeId(node));
+        let settings = generator.settings(large_unit);
+        generator.timeline.calls.push((0, Call::new(engine.opening, String::new(), settings)));
+        generator.add_steps(faulty_node);
+        generator.timeline
     }
-    draft.end_us = draft.chaos_us + settle_us;
-}
-
-fn add_action(draft: &mut Draft, node: NodeId, at_us: u64, call: &Call) {
-    draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(call) });
-    draft.chaos_us = draft.chaos_us.max(at_us + 1);
 }
 
 struct Generator {
@@ -83,6 +85,7 @@ struct Generator {
     magnitudes: BTreeMap<Unit, u64>,
     clock_offset_ms: i64,
     received: Vec<Receive>,
+    timeline: Timeline,
 }
 
 #[derive(Clone, Copy)]
@@ -94,7 +97,7 @@ struct Receive {
 }
 
 impl Generator {
-    fn add_steps(&mut self, draft: &mut Draft, node: NodeId) {
+    fn add_steps(&mut self, faulty_node: Option<NodeId>) {
         let mut verbs = vec![(Verb::Receive, 6)];
         for verb in self.engine.other_calls.iter().map(|(verb, _)| *verb).chain([Verb::Repeat]) {
             verbs.push((verb, self.one_of(&[0, 1, 3])));
@@ -109,36 +112,37 @@ impl Generator {
             }
             let verb = self.dice.weighted(&verbs);
             let wall_ms = (now_us / 1_000).cast_signed() + self.clock_offset_ms;
-            if let Some(fault) = self.fault(node) {
-                self.add_fault(draft, now_us, fault);
+            if let Some(fault) = faulty_node.and_then(|node| self.fault(node)) {
+                self.add_fault(now_us, fault);
             } else if let Some((call, original)) = self.call(verb, wall_ms) {
                 // A protection that forgets by time is weakest if a replay meets the clock of its original.
                 let by_ms = original.map_or(0, |original| original.wall_ms - wall_ms);
-                if by_ms < 0 && self.sometimes("rewind") {
+                if let Some(node) = faulty_node
+                    && by_ms < 0
+                    && self.sometimes("rewind")
+                {
                     let fault = FaultKind::Clock { node, fault: ClockFault::Step { by_ms } };
-                    self.add_fault(draft, now_us - 1, fault);
+                    self.add_fault(now_us - 1, fault);
                 }
-                add_action(draft, node, now_us, &call);
+                self.timeline.calls.push((now_us, call));
             }
         }
         if verbs.iter().any(|(verb, _)| *verb == Verb::Tend) {
-            let call = Call { verb: Verb::Tend, name: String::new(), with: BTreeMap::new() };
             for pass in 0..FINAL_PASSES {
                 now_us += FIRST_FINAL_PAUSE_US << pass;
-                add_action(draft, node, now_us, &call);
+                self.timeline.calls.push((now_us, Call::new(Verb::Tend, String::new(), BTreeMap::new())));
             }
         }
     }
 
-    fn add_fault(&mut self, draft: &mut Draft, at_us: u64, fault: FaultKind) {
+    fn add_fault(&mut self, at_us: u64, fault: FaultKind) {
         let mut until_us = None;
         match fault {
             FaultKind::Disk { .. } => until_us = Some(at_us + 1_000 * self.amount(Unit::Ms)),
             FaultKind::Clock { fault: ClockFault::Step { by_ms }, .. } => self.clock_offset_ms += by_ms,
             _ => {}
         }
-        draft.fault(When::Time { us: at_us }, until_us, fault);
-        draft.chaos_us = draft.chaos_us.max(until_us.unwrap_or(at_us) + 1);
+        self.timeline.faults.push((at_us, until_us, fault));
     }
 
     fn one_of<T: Copy>(&mut self, items: &[T]) -> T {
@@ -168,7 +172,8 @@ impl Generator {
     fn choice(&mut self) -> Option<&'static str> {
         if self.weights.is_empty() {
             let arguments = Verb::Receive.arguments(self.engine).into_iter().flatten();
-            let choices = arguments.filter(|(_, unit)| *unit == Unit::Choice).map(|(name, _)| Some(name));
+            let choices =
+                arguments.filter(|argument| argument.unit == Unit::Choice).map(|choice| Some(choice.name));
             self.weights = choices.chain([None]).map(|choice| (choice, self.one_of(&[0, 1, 4]))).collect();
         }
         let weights = Vec::from_iter(self.weights.clone().into_iter().filter(|(_, weight)| *weight > 0));
@@ -183,6 +188,9 @@ impl Generator {
 
     /// At least 1, and usually from half of the unit's magnitude to a few times that.
     fn amount(&mut self, unit: Unit) -> u64 {
+        if let Unit::Bit(bits) = unit {
+            return self.dice.between(1, bits);
+        }
         let amount = match (self.magnitudes.get(&unit).copied(), self.dice.below(16)) {
             (None, _) => self.logarithmic(unit.largest()),
             // Only a time costs nothing if it is huge.
@@ -198,9 +206,9 @@ impl Generator {
     }
 
     /// Each magnitude is that of a default limit, or a random one to which settings are then changed.
-    fn settings(&mut self, large_unit: Option<Unit>) -> BTreeMap<String, u64> {
+    fn settings(&mut self, large_unit: Option<Unit>) -> BTreeMap<&'static str, i64> {
         let settings = self.engine.settings();
-        let defaults = settings.iter().map(|setting| (setting.unit, setting.default));
+        let defaults = settings.iter().map(|setting| (setting.unit, setting.default.unsigned_abs()));
         let limits = Vec::from_iter(defaults.chain(self.engine.constants.iter().copied()));
         let mut shares_changed = BTreeMap::new();
         for (unit, small, large) in MAGNITUDES {
@@ -217,10 +225,22 @@ impl Generator {
             shares_changed.insert(unit, share_changed);
         }
         let mut with = BTreeMap::new();
-        for setting in settings {
+        for setting in &settings {
             if self.dice.per_mille(shares_changed.get(&setting.unit).copied().unwrap_or(500)) {
-                with.insert(setting.name.to_owned(), self.amount(setting.unit).min(setting.largest()));
+                with.insert(
+                    setting.name,
+                    self.amount(setting.unit).cast_signed().min(1.max(4 * setting.default)),
+                );
             }
+        }
+        if self.dice.per_mille(EXTREME_PER_MILLE) {
+            let mut candidates = Vec::new();
+            for Setting { name, default, range, .. } in settings {
+                let is_unusual =
+                    |value: &i64| range.contains(value) && !(default.min(1)..=4 * default).contains(value);
+                candidates.extend(EXTREMES.into_iter().filter(is_unusual).map(|value| (name, value)));
+            }
+            with.extend(self.dice.pick(&candidates).copied());
         }
         with
     }
@@ -258,16 +278,16 @@ impl Generator {
     fn call(&mut self, verb: Verb, wall_ms: i64) -> Option<(Call, Option<Receive>)> {
         let choice = self.choice();
         let mut with = BTreeMap::new();
-        for (name, unit) in verb.arguments(self.engine)? {
+        for Argument { name, unit, .. } in verb.arguments(self.engine)? {
             let value =
                 if unit == Unit::Choice { (choice == Some(name)).into() } else { self.unusual(name, unit) };
             with.insert(name, value);
         }
-        let get = |name| with.get(name).copied().unwrap_or(0);
-        let work_of_one = 1 + get("bytes") / BYTES_PER_WORK + get("more_chunks");
+        let get = |argument: Argument| with.get(argument.name).copied().unwrap_or(0);
+        let work_of_one = 1 + get(ARG.bytes) / BYTES_PER_WORK + get(ARG.more_chunks);
         // Leave some work for other calls.
-        let messages = (1 + get("more")).min(1 + self.work_left / 4 / work_of_one);
-        with.insert("more", messages - 1);
+        let messages = (1 + get(ARG.more)).min(1 + self.work_left / 4 / work_of_one);
+        with.insert(ARG.more.name, messages - 1);
         let mut name = String::new();
         let mut original = None;
         if verb == Verb::Repeat {
@@ -282,12 +302,12 @@ impl Generator {
             // Sequences follow those of the previous call, unless they skip some or are late.
             let first =
                 self.received.last().map_or(1, |last| last.next_sequence) + self.unusual("gap", Unit::Count);
-            with.insert("sequence", first.saturating_sub(self.unusual("late", Unit::Count)));
+            with.insert(ARG.sequence.name, first.saturating_sub(self.unusual("late", Unit::Count)));
             name = format!("m{}", self.received.len());
             self.received.push(Receive { work, next_sequence: first + messages, wall_ms });
         }
         let given = with.into_iter().filter(|(_, value)| *value > 0);
-        let with = given.map(|(name, value)| (name.to_owned(), value)).collect();
-        Some((Call { verb, name, with }, original))
+        let with = given.map(|(name, value)| (name, value.cast_signed())).collect();
+        Some((Call::new(verb, name, with), original))
     }
 }

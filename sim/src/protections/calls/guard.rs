@@ -1,8 +1,11 @@
 //! Calls a guard, on either store.
 
+use super::arguments::ARG;
 use super::call::{Input, Verb};
 use super::caller::{Caller, Repeatable};
-use super::engine::{Engine, FLIPPED_BIT, NETWORK, Opener, ReadSetting, Target, Unit};
+use super::engine::{Engine, NETWORK, Opener, Target, Unit};
+use super::settings::{Setting, Settings};
+use crate::plan::keys::guard::GUARD;
 use crate::world::DATA_DIRECTORY;
 use futures_util::future::BoxFuture;
 use groundhog_engine::guard::{
@@ -13,32 +16,29 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 pub const ENGINE: Engine = Engine {
-    content: &[("ahead_ms", Unit::Ms), ("behind_ms", Unit::Ms)],
-    delivery: &[
-        FLIPPED_BIT,
-        ("relay", Unit::UpTo(7)),
-        ("other_network", Unit::Flag),
-        ("shows_nothing", Unit::Choice),
-        ("shows_unproven", Unit::Choice),
-    ],
-    other_calls: &[(Verb::Send, &[("more_sequences", Unit::Count)]), (Verb::Tend, &[])],
+    opening: Verb::OpenGuard,
+    content: &[ARG.ahead_ms, ARG.behind_ms],
+    delivery: &[ARG.flipped_bit, ARG.relay, ARG.other_network, ARG.shows_nothing, ARG.shows_unproven],
+    other_calls: &[(Verb::Send, &[ARG.more_sequences]), (Verb::Tend, &[])],
     // The interval between cleanups, and the size of a filter.
     constants: &[(Unit::Ms, 60_000), (Unit::Count, 8_000)],
     configure,
 };
 
-fn configure(read: ReadSetting<'_>) -> Opener {
-    let max_age_ms = read("max_age_ms", Unit::Ms, 300_000);
-    let max_skew_ms = read("max_skew_ms", Unit::Ms, 300_000);
-    let max_peer_age_ms = max_age_ms + max_skew_ms + read("peer_age_above_horizon_ms", Unit::Ms, 3_000_000);
-    let max_peers = read("max_peers", Unit::Count, 4_096) as usize;
-    let limits = Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers };
+fn configure(settings: &mut Settings) -> Opener {
+    let mut limits = Limits::DEFAULT;
+    let margin_ms = limits.max_peer_age_ms - limits.horizon_ms();
+    let margin_ms: u64 = settings.read(Setting::new("peer_age_above_horizon_ms", margin_ms as i64));
+    limits.max_age_ms = settings.key(&GUARD.max_age_ms);
+    limits.max_skew_ms = settings.key(&GUARD.max_skew_ms);
+    limits.max_peer_age_ms = limits.horizon_ms() + margin_ms;
+    limits.max_peers = settings.key(&GUARD.max_peers);
+    let max_dormant_peers = settings.key(&GUARD.max_dormant_peers);
+    let lease_length = settings.key(&GUARD.lease_length);
     let mut options = JournalOptions::default();
-    let max_dormant_peers = read("max_dormant_peers", Unit::Count, 16_384) as usize;
-    options.spare_bytes = read("spare_bytes", Unit::Bytes, 262_144) as u32;
-    let lease_length = read("lease_length", Unit::Count, 1_000).try_into().expect("a setting is not 0");
+    options.spare_bytes = settings.key_as("spare_bytes", &GUARD.journal_spare_bytes);
     // This boot opens a journal, and imports any files. The first is 1.
-    let journal_boot = read("journal_boot", Unit::UpTo(3), 2);
+    let journal_boot = settings.read(Setting { unit: Unit::UpTo(3), ..Setting::new("journal_boot", 2) });
     let open = async move |caller: Caller| {
         let peer = &caller.peer;
         let defaults = GuardConfig::new(NETWORK, caller.account);
@@ -75,10 +75,10 @@ impl OpenGuard {
         let keys = self.caller.keys_of(*account);
         let mut envelope = Envelope::sign(&keys, header, content, step.network(), self.caller.peer.crypto());
         envelope.payload = step.tampered(&envelope.payload);
-        let regime = if step.has("shows_unproven") { Shown::Unproven } else { Shown::Durable };
-        let shown = (!step.has("shows_nothing")).then_some(regime);
+        let regime = if step.with.shows_unproven { Shown::Unproven } else { Shown::Durable };
+        let shown = (!step.with.shows_nothing).then_some(regime);
         let connection =
-            Connection { peer: self.caller.keys_of(account + step.get("relay")).public().did(), shown };
+            Connection { peer: self.caller.keys_of(account + step.with.relay).public().did(), shown };
         self.guard.receive(&envelope, connection).await.map_err(|refused| refused.reason.id())?;
         self.caller.acted(input, Repeatable::Never);
         Ok(())
@@ -91,7 +91,7 @@ impl Target for OpenGuard {
             match input.step.verb {
                 Verb::Receive | Verb::Repeat => self.receive(&input).await?,
                 Verb::Send => {
-                    let count = NonZeroU64::MIN.saturating_add(input.step.get("more_sequences"));
+                    let count = NonZeroU64::MIN.saturating_add(input.step.with.more_sequences);
                     let issued = self.guard.issue(count).await.map_err(|error| error.id())?;
                     self.caller.issued(&input, [0; 2], issued.first.0, issued.last.0);
                 }

@@ -1,8 +1,11 @@
 //! Calls a streams node: its lanes, its drain and its sender.
 
+use super::arguments::ARG;
 use super::call::{Input, Verb};
 use super::caller::{Caller, Repeatable, locked};
-use super::engine::{Argument, Engine, FLIPPED_BIT, NETWORK, Opener, ReadSetting, STALL, Target, Unit};
+use super::engine::{Engine, NETWORK, Opener, Target, Unit};
+use super::settings::{Setting, Settings};
+use crate::plan::keys::streams::{CONFIG, PEERS};
 use crate::world::DATA_DIRECTORY;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -25,38 +28,37 @@ use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// One of each class. The second is a lookup.
-const KINDS: [MessageKind; 4] = [Custom, SearchEntry, ProbeRequest, StreamFrame];
-
-const KIND: Argument = ("kind", Unit::UpTo(KINDS.len() as u64 - 1));
-const BYTES: Argument = ("bytes", Unit::Bytes);
+const KINDS: [MessageKind; ARG.kind.unit.largest() as usize + 1] =
+    [Custom, SearchEntry, ProbeRequest, StreamFrame];
 
 const DEFAULT_LIFETIME_MS: u64 = 600_000;
 const RELAY_INBOX_MS: u64 = 604_800_000;
 
 pub const ENGINE: Engine = Engine {
+    opening: Verb::OpenStreams,
     content: &[
-        BYTES,
-        ("more_chunks", Unit::UpTo(15)),
-        KIND,
-        ("ahead_ms", Unit::Ms),
-        ("behind_ms", Unit::Ms),
-        ("lifetime_ms", Unit::Ms),
-        ("for_other_node", Unit::Choice),
+        ARG.bytes,
+        ARG.more_chunks,
+        ARG.kind,
+        ARG.ahead_ms,
+        ARG.behind_ms,
+        ARG.lifetime_ms,
+        ARG.for_other_node,
     ],
     delivery: &[
-        FLIPPED_BIT,
-        ("relay", Unit::UpTo(7)),
-        ("other_network", Unit::Flag),
-        ("mail", Unit::Choice),
-        ("held_ahead_ms", Unit::Ms),
-        ("hold", Unit::Flag),
-        ("wrong_route", Unit::Flag),
-        ("slotless", Unit::Flag),
-        ("disconnects", Unit::Flag),
-        ("lost_frames", Unit::UpTo(15)),
-        ("handler_ms", STALL),
+        ARG.flipped_bit,
+        ARG.relay,
+        ARG.other_network,
+        ARG.mail,
+        ARG.held_ahead_ms,
+        ARG.hold,
+        ARG.wrong_route,
+        ARG.slotless,
+        ARG.disconnects,
+        ARG.lost_frames,
+        ARG.handler_ms,
     ],
-    other_calls: &[(Verb::Send, &[BYTES, KIND]), (Verb::Tend, &[("leaves_mail", Unit::Flag)])],
+    other_calls: &[(Verb::Send, &[ARG.bytes, ARG.kind]), (Verb::Tend, &[ARG.leaves_mail])],
     // The window, the clock tolerance, the times for which a message is valid, and the backlog of a lane.
     constants: &[
         (Unit::Count, 32),
@@ -70,32 +72,33 @@ pub const ENGINE: Engine = Engine {
 
 pub type CarriedMail = (Digest, Bytes, Input);
 
-fn configure(read: ReadSetting<'_>) -> Opener {
+fn configure(settings: &mut Settings) -> Opener {
     let quota = LaneQuota {
-        messages_per_s: read("messages_per_s", Unit::Count, 8),
-        message_burst: read("message_burst", Unit::Count, 32),
-        bytes_per_s: read("bytes_per_s", Unit::Bytes, 4 << 20),
-        byte_burst: read("byte_burst", Unit::Bytes, 64 << 20),
-        records: read("quota_records", Unit::Count, 1_024) as usize,
+        messages_per_s: settings.key_as("messages_per_s", &CONFIG.quota_messages_per_s),
+        message_burst: settings.key_as("message_burst", &CONFIG.quota_message_burst),
+        bytes_per_s: settings.key_as("bytes_per_s", &CONFIG.quota_bytes_per_s),
+        byte_burst: settings.key_as("byte_burst", &CONFIG.quota_byte_burst),
+        records: settings.key(&CONFIG.quota_records),
     };
     let mut config = StreamsConfig::new(NETWORK, Did([0; 20]));
-    let is_unmetered = read("unmetered", Unit::Flag, 0) == 1;
-    config.quota = if is_unmetered { None } else { QuotaConfig::new([quota; 4]).ok() };
-    config.storage = Storage::Authoritative { capacity_bytes: read("store_bytes", Unit::Bytes, 40 << 20) };
-    config.capacity = read("capacity", Unit::Count, 16_384) as usize;
-    config.slots.slots = read("slots", Unit::Count, 328) as u16;
-    config.slots.floor = read("floor", Unit::Count, 32) as u32;
-    config.slots.pool = read("pool", Unit::Count, 3_328) as u32;
-    config.slots.inbox = read("inbox", Unit::Count, 768) as u32;
-    config.lease_length = read("lease_length", Unit::Count, 64).try_into().expect("it is not 0");
-    config.custody_entries = (read("custody", Unit::Count, 64) as usize).try_into().expect("it is not 0");
+    // As in a scenario, a rate of 0 turns the quota off too.
+    config.quota = if settings.flag("unmetered") { None } else { QuotaConfig::new([quota; 4]).ok() };
+    let capacity_bytes = settings.key_as("store_bytes", &CONFIG.store_budget_bytes);
+    config.storage = Storage::Authoritative { capacity_bytes };
+    config.capacity = settings.key_as("capacity", &CONFIG.stream_capacity);
+    config.slots.slots = settings.read(Setting::new("slots", config.slots.slots.into()));
+    config.slots.floor = settings.key_as("floor", &CONFIG.slot_floor);
+    config.slots.pool = settings.key_as("pool", &CONFIG.slot_pool);
+    config.slots.inbox = settings.key_as("inbox", &CONFIG.inbox_share);
+    config.lease_length = settings.key(&CONFIG.lease_length);
+    config.custody_entries = settings.key_as("custody", &CONFIG.custody_entries);
     let mut reassembly = ReassemblyLimits::DEFAULT;
-    reassembly.pending_messages = read("pending_messages", Unit::Count, 512) as usize;
-    reassembly.message_bytes = read("message_bytes", Unit::Bytes, 60_000_000) as usize;
-    reassembly.cost_bytes = read("cost_bytes", Unit::Bytes, 240_000_000) as usize;
-    reassembly.peer_cost_bytes = read("peer_cost_bytes", Unit::Bytes, 67_500_000) as usize;
-    reassembly.tombstones = read("tombstones", Unit::Count, 1_024) as usize;
-    let chunk_bytes = read("chunk_bytes", Unit::Bytes, 64_512) as usize;
+    reassembly.pending_messages = settings.key(&PEERS.pending_messages);
+    reassembly.message_bytes = settings.read(Setting::new("message_bytes", reassembly.message_bytes as i64));
+    reassembly.cost_bytes = settings.key_as("cost_bytes", &PEERS.reassembly_bytes);
+    reassembly.peer_cost_bytes = settings.key_as("peer_cost_bytes", &PEERS.peer_reassembly_bytes);
+    reassembly.tombstones = settings.key(&PEERS.tombstones);
+    let chunk_bytes = settings.read(Setting::new("chunk_bytes", CHUNK_DATA_MAX_BYTES as i64));
     Box::new(move |caller| {
         Box::pin(async move {
             let peer = &caller.peer;
@@ -131,7 +134,7 @@ type Tag = (Input, Source, UnboundedSender<()>);
 struct Lane(tokio::sync::Mutex<UnboundedReceiver<Frame<Tag>>>, Caller);
 
 fn data_of(Input { step, .. }: &Input) -> Vec<u8> {
-    vec![KINDS[step.get("kind") as usize] as u8; step.get("bytes") as usize + 1]
+    vec![KINDS[step.with.kind as usize] as u8; step.with.bytes as usize + 1]
 }
 
 fn draft_of<'a>(input: &Input, destination: Did, data: &'a [u8]) -> Draft<'a> {
@@ -142,7 +145,7 @@ fn draft_of<'a>(input: &Input, destination: Did, data: &'a [u8]) -> Draft<'a> {
         reply_via: None,
         data,
         issued: input.stamped,
-        lifetime_ms: input.step.get_or("lifetime_ms", DEFAULT_LIFETIME_MS),
+        lifetime_ms: input.step.with.lifetime_ms.unwrap_or(DEFAULT_LIFETIME_MS),
     }
 }
 
@@ -165,7 +168,7 @@ impl Caller {
 impl Application<Tag> for Caller {
     async fn dispatch(&self, (input, ..): &Tag, _: &Verified, _: VerdictKind) {
         self.acted(input, Repeatable::Never);
-        self.stall(input.step.get("handler_ms")).await;
+        self.stall(input.step.with.handler_ms).await;
     }
 
     fn observe(&self, (input, ..): &mut Tag, step: Step<'_>) {
@@ -173,14 +176,14 @@ impl Application<Tag> for Caller {
     }
 
     fn admission_timeout(&self, (input, ..): &Tag) -> Option<Duration> {
-        input.step.has("cancel_us").then(|| Duration::from_micros(input.step.get("cancel_us")))
+        input.step.with.cancel_us.map(Duration::from_micros)
     }
 }
 
 impl Application<Input> for OpenNode {
     async fn dispatch(&self, input: &Input, mail: &Verified, _: VerdictKind) {
         locked(&self.untaken).push((mail.clone(), input.clone()));
-        self.caller.stall(input.step.get("handler_ms")).await;
+        self.caller.stall(input.step.with.handler_ms).await;
     }
 
     fn observe(&self, input: &mut Input, step: Step<'_>) {
@@ -220,16 +223,16 @@ impl OpenNode {
                 Transaction::sign(draft, &origin, step.network(), crypto).or(Err("not-signed"))?;
             Ok(Payload::sign(transaction, &origin, step.network(), crypto))
         };
-        let destination = if step.has("for_other_node") { Did([0; 20]) } else { self.caller.account };
+        let destination = if step.with.for_other_node { Did([0; 20]) } else { self.caller.account };
         let payload = sign(&draft_of(input, destination, &data_of(input)))?;
-        if step.has("mail") {
+        if step.with.mail {
             let digest = payload.transaction.digest();
-            let held_at = step.wall.plus_ms(step.get("held_ahead_ms"));
+            let held_at = step.wall.plus_ms(step.with.held_ahead_ms);
             let held = HeldMail::sign(payload, held_at, &origin, step.network(), crypto);
             locked(&self.caller.history).mail.push((digest, step.tampered(held.encoded()), input.clone()));
             return Ok(());
         }
-        let chunk_bytes = payload.encoded().len().div_ceil(1 + step.get("more_chunks") as usize);
+        let chunk_bytes = payload.encoded().len().div_ceil(1 + step.with.more_chunks as usize);
         let chunks = cut(&payload, chunk_bytes.clamp(CHUNK_DATA_MIN_BYTES, CHUNK_DATA_MAX_BYTES));
         let frames = match chunks.or(Err("not-signed"))? {
             chunks if chunks.len() == 1 => Ok(vec![payload.clone()]),
@@ -242,33 +245,33 @@ impl OpenNode {
     /// Queues frames in their lane, but for the lost ones at the end. The result closes when all have been released.
     fn transmit(&self, input: &Input, frames: &[Payload]) -> UnboundedReceiver<()> {
         let step = &input.step;
-        let from = self.caller.keys_of(input.account + step.get("relay")).public().did();
+        let from = self.caller.keys_of(input.account + step.with.relay).public().did();
         let mut links = locked(&self.links);
         let (connection, lanes) =
             links.entry(from).or_insert_with(|| (self.node.connect(from).ok(), BTreeMap::new()));
         let source = connection
             .as_ref()
-            .filter(|_| !step.has("slotless"))
+            .filter(|_| !step.with.slotless)
             .map_or(Source::SLOTLESS, node::Connection::source);
-        let lane = lanes.entry(step.get("kind")).or_insert_with(|| {
+        let lane = lanes.entry(step.with.kind).or_insert_with(|| {
             let (sender, frames) = unbounded_channel();
             let node = Arc::clone(&self.node);
             let lane = Lane(frames.into(), self.caller.clone());
             self.caller.peer.start("lane", async move { node.run_lane(from, &lane, &lane.1).await });
             sender
         });
-        let route = match (step.has("hold"), step.has("for_other_node") != step.has("wrong_route")) {
+        let route = match (step.with.hold, step.with.for_other_node != step.with.wrong_route) {
             (true, _) => Route::Hold,
             (false, true) => Route::Forward,
             (false, false) => Route::Local,
         };
         let (unreleased, released) = unbounded_channel();
-        for payload in &frames[..frames.len() - step.get("lost_frames") as usize % frames.len()] {
+        for payload in &frames[..frames.len() - step.with.lost_frames as usize % frames.len()] {
             let tag = (input.clone(), source.clone(), unreleased.clone());
             // Only a panic ends an open lane.
             let _ = lane.send(Frame::new(step.tampered(payload.encoded()), route, tag));
         }
-        if step.has("disconnects") {
+        if step.with.disconnects {
             links.remove(&from);
         }
         released
@@ -298,7 +301,7 @@ impl Target for OpenNode {
                 Verb::Receive | Verb::Repeat => self.receive(&input).await?,
                 Verb::Send => {
                     let to = self.caller.keys_of(input.account).public().did();
-                    let kind = input.step.get("kind");
+                    let kind = input.step.with.kind;
                     let reserved = self.node.reserve(to, KINDS[kind as usize].class()).await;
                     let sequence = reserved.map_err(|error| error.id())?.first;
                     let data = data_of(&input);
@@ -306,7 +309,7 @@ impl Target for OpenNode {
                     self.node.sign(&draft).await.or(Err("not-signed"))?;
                     self.caller.issued(&input, [input.account, kind], sequence.0, sequence.0);
                 }
-                Verb::Tend => self.drain(!input.step.has("leaves_mail")).await,
+                Verb::Tend => self.drain(!input.step.with.leaves_mail).await,
                 _ => unreachable!("only the first action opens an engine"),
             }
             Ok(())

@@ -4,6 +4,7 @@
 //! the device. Each becomes a [`Call`]. These are observations, not events, so they change neither the
 //! timeline nor the fingerprint.
 
+use super::Config;
 use super::recent::RecentAttempts;
 use super::wire;
 use crate::program::Peer;
@@ -25,13 +26,14 @@ use std::time::Duration;
 pub(super) enum Instance {
     /// The engine that carries the workload's messages.
     Workload,
-    /// The extra engine that receives edge-case input from the edge calls.
-    Extra,
+    /// An engine that only gets random calls, with its number in this boot.
+    Extra(u32),
 }
 
 /// The value that invariants receive for each call.
 pub(super) struct ObservedCall {
     pub instance: Instance,
+    pub config: Arc<Config>,
     pub call: Call,
 }
 
@@ -48,15 +50,16 @@ pub(super) struct Observer {
     /// In an `Arc` because each call clones the observer.
     peer: Arc<Peer>,
     instance: Instance,
+    config: Arc<Config>,
 }
 
 impl Observer {
-    pub fn new(peer: &Peer, instance: Instance) -> Self {
-        Self { peer: Arc::new(peer.clone()), instance }
+    pub fn new(peer: &Peer, instance: Instance, config: Config) -> Self {
+        Self { peer: Arc::new(peer.clone()), instance, config: Arc::new(config) }
     }
 
     pub fn observe(&self, call: Call) {
-        self.peer.observe(&ObservedCall { instance: self.instance, call });
+        self.peer.observe(&ObservedCall { instance: self.instance, config: Arc::clone(&self.config), call });
     }
 }
 
@@ -199,7 +202,7 @@ pub(super) struct ObservedReceipts {
     receipts: Receipts,
     /// The attempts that the engine must remember.
     recent: Mutex<RecentAttempts>,
-    seen_capacity: usize,
+    max_backlog: usize,
 }
 
 impl ObservedReceipts {
@@ -209,7 +212,7 @@ impl ObservedReceipts {
             observer,
             receipts: Receipts::new(host, Arc::new(device), config),
             recent: Mutex::default(),
-            seen_capacity: config.seen_capacity.get(),
+            max_backlog: config.max_backlog,
         }
     }
 
@@ -234,27 +237,40 @@ impl ObservedReceipts {
         jitter: Jitter,
         cancellation: impl Future<Output = ()>,
     ) -> SendResult {
-        let id = message.id;
         self.observer.observe(Call::Send { to, message: message.clone() });
-        let result = select_biased! {
-            result = self.receipts.send(to, message, jitter).fuse() => SendResult::from_engine(result),
-            () = cancellation.fuse() => SendResult::Cancelled,
-        };
-        self.observer.observe(Call::SendEnded { to, id, result });
-        result
+        self.await_send(to, message.id, self.receipts.send(to, message, jitter), cancellation).await
     }
 
     /// Drops the future of an unfinished [`Self::send`] without polling it again.
-    pub fn drop_send(&self, to: Did, id: MessageId, send: impl Future<Output = SendResult>) {
+    pub fn drop_send(&self, to: Did, id: MessageId, send: impl Future) {
         drop(send);
         self.observer.observe(Call::SendEnded { to, id, result: SendResult::Cancelled });
     }
 
-    pub async fn send_without_receipt(&self, to: Did, message: Message) {
-        let id = message.id;
+    /// Like [`Self::send`].
+    pub async fn send_without_receipt(
+        &self,
+        to: Did,
+        message: Message,
+        cancellation: impl Future<Output = ()>,
+    ) -> SendResult {
         self.observer.observe(Call::SendWithoutReceipt { to, message: message.clone() });
-        let result = SendResult::from_engine(self.receipts.send_without_receipt(to, message).await);
+        self.await_send(to, message.id, self.receipts.send_without_receipt(to, message), cancellation).await
+    }
+
+    async fn await_send(
+        &self,
+        to: Did,
+        id: MessageId,
+        send: impl Future<Output = Result<Delivery, SendError>>,
+        cancellation: impl Future<Output = ()>,
+    ) -> SendResult {
+        let result = select_biased! {
+            result = send.fuse() => SendResult::from_engine(result),
+            () = cancellation.fuse() => SendResult::Cancelled,
+        };
         self.observer.observe(Call::SendEnded { to, id, result });
+        result
     }
 
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
@@ -265,9 +281,13 @@ impl ObservedReceipts {
         }
         let bytes = retagged.as_ref().unwrap_or(bytes);
         let verdict = self.receipts.receive(from, bytes);
+        // The model has no backlog, so it sees such a refusal only if the backlog has room.
+        if verdict == Err(Dropped::Busy) && self.counters().backlog >= self.max_backlog {
+            return verdict;
+        }
         if let (Ok(_), Some(Frame::Message { message, attempt: number })) = (verdict, &frame) {
             let attempt = Attempt { peer: from.identity(), message: message.id, number: *number };
-            self.recent().insert(attempt, message, self.seen_capacity);
+            self.recent().insert(attempt, message, self.observer.config.seen_capacity.get());
             if matches!(self.observer.instance, Instance::Workload) {
                 self.observer.peer.observe(&BacklogLength(self.counters().backlog as u64));
             }

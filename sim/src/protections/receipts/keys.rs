@@ -54,9 +54,9 @@ crate::section! {
         failed_writes_per_mille = 0, PER_MILLE;
         /// Share of receipts that are preceded by a truncated or padded copy, per 1,000.
         malformed_per_mille = 0, PER_MILLE;
-        /// Edge-case frames and sends that node 1 passes to an extra engine after each boot.
+        /// Minimum number of random calls that node 1 makes to extra engines after each boot. After a restart, they begin a minute later.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 exceeds each default limit of the extra engine after it has run receipts.probes.
+        /// If 1, node 1 exceeds each default limit of an extra engine after each boot.
         probe_floods = 0, 0..=1;
     }
 }

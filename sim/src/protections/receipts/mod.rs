@@ -2,8 +2,8 @@
 //! `docs/receipts.md`.
 //!
 //! This file turns the scenario keys into the engine's configuration, and implements
-//! [`Program`]. The `node` module runs a device, `invariants` checks it, and `edge_calls` tests an extra engine
-//! with edge cases.
+//! [`Program`]. The `node` module runs a device, `invariants` checks it, and `edge_calls` tests extra engines
+//! with `random_calls` and scripted cases.
 
 mod calls;
 mod cycles;
@@ -13,9 +13,13 @@ mod invariants;
 pub(crate) mod keys;
 mod metrics;
 mod node;
+mod random_calls;
 mod recent;
 mod timing;
 mod wire;
+
+#[cfg(all(feature = "streams", feature = "guard", feature = "registry"))]
+pub(super) use {invariants::model, random_calls::ENGINE as CALLS};
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;

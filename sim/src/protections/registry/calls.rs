@@ -22,7 +22,7 @@ pub(super) struct RegistryId {
     pub extra: Option<ExtraRegistry>,
 }
 
-/// A registry that only gets edge calls. Its limits have the same meaning as the scenario keys of the same names.
+/// A registry that only gets random calls. Its limits have the same meaning as the scenario keys of the same names.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ExtraRegistry {
     /// Distinguishes the extra registries of one boot.

@@ -39,9 +39,9 @@ crate::section! {
         // A plan omits the keys from here on if they have their defaults.
         /// Share of submissions that the server cancels while their handler runs, per 1,000.
         cancelled_per_mille = 0, 0..=1_000;
-        /// Edge-case submissions that node 1 makes to extra registries after each boot.
+        /// Minimum number of random calls that node 1 makes to extra registries after each boot. After a restart, they begin a minute later.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 fills an extra registry of the default size after it has run registry.probes.
+        /// If 1, node 1 fills an extra registry of the default size after each boot.
         probe_floods = 0, 0..=1;
     }
 }

@@ -2,18 +2,20 @@
 //! linked to.
 //!
 //! This file implements `Program`. `node` is the code that each node runs,
-//! `edge_calls` adds unusual input, and `invariants` checks the results. `docs/registry.md` describes the
+//! `random_calls` adds unusual input, and `invariants` checks the results. `docs/registry.md` describes the
 //! protection.
 
 mod calls;
 mod cycles;
-mod edge_calls;
 mod invariants;
 pub(crate) mod keys;
 mod metrics;
 mod node;
+mod random_calls;
 
 pub use node::observed::Observed;
+#[cfg(all(feature = "streams", feature = "guard", feature = "receipts"))]
+pub(super) use {invariants::model, random_calls::ENGINE as CALLS};
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
@@ -77,7 +79,7 @@ struct Config {
 }
 
 impl Config {
-    /// This configuration, with the limits of an extra registry that the edge calls call.
+    /// This configuration, with the limits of an extra registry.
     const fn with_limits_of(self, extra: ExtraRegistry) -> Self {
         Self { max_entries: extra.max_entries, max_lifetime_s: extra.max_lifetime_s, ..self }
     }
@@ -209,8 +211,8 @@ impl Program for Registry {
                 Vec::from_iter(visited.registries.iter().map(|registry| registry.snapshot()))
             });
             peer.ready();
-            if peer.id() == EDGE_CALLER && (config.probes > 0 || config.probe_floods == 1) {
-                peer.start("prober", edge_calls::run(peer.clone(), config));
+            if peer.id() == EDGE_CALLER {
+                random_calls::start(&peer, config);
             }
             loop {
                 match peer.next().await {

@@ -134,6 +134,11 @@ const fn limit_point(id: &'static str, says: &'static str) -> Point {
     Point { scenarios: &["receipts-limits", "receipts-defaults"], ..model_point(id, says) }
 }
 
+/// The reference model, which needs no workload.
+pub fn model() -> Box<dyn Invariant> {
+    judged(MatchesModel::default())
+}
+
 /// The invariants of receipts, most severe first.
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     vec![
@@ -145,7 +150,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(AbandonedCounted::default()),
         judged(FirstContact),
         judged(Retries::default()),
-        judged(MatchesModel::default()),
+        model(),
         judged(Explained::default()),
     ]
 }

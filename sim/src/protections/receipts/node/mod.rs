@@ -39,7 +39,7 @@ pub(super) async fn run(peer: Peer) {
     let config: Config = peer.config();
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
-    let observer = Observer::new(&peer, Instance::Workload);
+    let observer = Observer::new(&peer, Instance::Workload, config);
     let receipts =
         Arc::new(ObservedReceipts::new(peer.host(), observer, device.clone(), config.engine_config(&peer)));
     peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
@@ -50,7 +50,7 @@ pub(super) async fn run(peer: Peer) {
     peer.ready_with_state(move || FailureCounts::from(for_invariants.counters()));
     let floods_enabled = config.faults.probe_floods == 1;
     if peer.id() == EDGE_CALLER && (config.faults.probes > 0 || floods_enabled) {
-        peer.start("prober", edge_calls::run(peer.clone(), config));
+        peer.start("prober", edge_calls::run(peer.clone(), config.faults));
     }
     let mut packet_count = 0;
     loop {

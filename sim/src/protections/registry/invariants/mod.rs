@@ -54,9 +54,14 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
         judged(TrueRefusal { history: history.clone() }),
         judged(Limit::new(history)),
         judged(OneAnswer::default()),
-        judged(MatchesModel::default()),
+        model(),
         judged(Explained::default()),
     ]
+}
+
+/// The reference model, which needs no workload.
+pub fn model() -> Box<dyn Invariant> {
+    judged(MatchesModel::default())
 }
 
 /// The tolerated deviations.

@@ -13,6 +13,7 @@ mod tests;
 use crate::invariants::InvariantKind;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
+use crate::protections::RANDOM_CALLS;
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Call, RegistryId};
 use crate::sorted::SortedMap;
@@ -50,7 +51,10 @@ impl Judge for MatchesModel {
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.read_validated();
+        // A plan of random calls has only extra registries, which bring their own limits.
+        if plan.protection.id() != RANDOM_CALLS {
+            self.config = plan.config.read_validated();
+        }
     }
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {

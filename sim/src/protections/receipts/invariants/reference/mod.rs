@@ -20,6 +20,7 @@ use crate::protections::receipts::edge_calls::CheckedCase;
 use crate::sorted::SortedMap;
 use device::DeviceModel;
 use std::any::Any;
+use std::sync::Arc;
 use std::time::Duration;
 
 // The ids of the coverage points. The parent module describes them.
@@ -52,8 +53,7 @@ type CheckResult = Result<Option<&'static str>, String>;
 /// Runs a [`DeviceModel`] beside each engine. A crash discards the node's models.
 #[derive(Default)]
 pub struct MatchesModel {
-    config: Option<Config>,
-    devices: SortedMap<(NodeId, Instance), DeviceModel>,
+    devices: SortedMap<(NodeId, Instance), (Arc<Config>, DeviceModel)>,
 }
 
 impl Judge for MatchesModel {
@@ -63,10 +63,6 @@ impl Judge for MatchesModel {
     const STATES: &'static str = "Every verdict, written frame, handler call, deadline and failure counter matches a \
          reference model. No limit is exceeded or enforced early.";
 
-    fn begin(&mut self, plan: &Plan) {
-        self.config = Some(plan.config.read_validated());
-    }
-
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
             self.devices.retain(|(owner, _), _| owner != node);
@@ -74,17 +70,17 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // Some edge calls follow a fixed script and state their own expected result, so they need no model.
+        // Scripted cases state their own expected result, so they need no model.
         if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {
                 let difference = format!("classified {case} as {actual}; the model expects {expected}");
-                found.violation_about(subject(node, Instance::Extra), difference);
+                found.violation_about(subject(node, Instance::Extra(0)), difference);
             }
         }
-        let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
-        let config = self.config.as_ref().expect("the run has begun");
-        let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
+        let Some(&ObservedCall { instance, ref config, ref call }) = value.downcast_ref() else { return };
+        let new_model = || (Arc::clone(config), DeviceModel::new(config, node));
+        let (_, model) = self.devices.entry((node, instance)).or_insert_with(new_model);
         // After its first difference from the engine, a model's state is unreliable.
         if !found.checked_if(!model.has_diverged) {
             return;
@@ -100,13 +96,12 @@ impl Judge for MatchesModel {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        let config = self.config.as_ref().expect("the run has begun");
-        for (&(node, instance), model) in &self.devices {
+        for (&(node, instance), (config, model)) in &self.devices {
             let counters = match instance {
                 Instance::Workload => published_counters(node, found),
                 // An extra engine's counters are compared at each `Call::CountersRead` instead. Passing the
                 // model's own counters makes `check_progress` look only for overdue work.
-                Instance::Extra => Some(model.expected_counters),
+                Instance::Extra(_) => Some(model.expected_counters),
             };
             if let Some(counters) = counters
                 && found.checked_if(!model.has_diverged)
@@ -131,7 +126,7 @@ fn monotonic_time(node: NodeId, found: &Found<'_>) -> Duration {
 }
 
 fn subject(node: NodeId, instance: Instance) -> ViolationSubject {
-    let which = if instance == Instance::Extra { "extra " } else { "" };
+    let which = if instance == Instance::Workload { "" } else { "extra " };
     ViolationSubject::new(node, format!("the {which}receipts of {node}"))
 }
 
