@@ -110,6 +110,14 @@ fn a_setting_is_zero_only_if_it_is_listed_as_such() {
 }
 
 #[test]
+fn random_settings_of_the_calls_are_consistent() {
+    let folder = Folder::with("empty", "");
+    let text = folder.assert_prints("random-settings random-calls --runs 12 -v", exit::SUCCESS, "12 runs");
+    assert!(!text.contains("refused as contradictory:"), "{text}");
+    folder.assert_prints("random-settings random-calls --scripts", exit::ERROR, "cannot have a script");
+}
+
+#[test]
 fn a_wrong_call_is_rejected() {
     for (call, expected) in [
         (json!({"do": "repeat", "name": "m", "with": {}}), "needs the name of an earlier `receive`"),

@@ -11,7 +11,7 @@ use crate::process::print::text;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
 use crate::runner::options::{Jobs, check_seed_range};
-use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts};
+use crate::runner::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts, can_have_script};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, exit};
@@ -111,6 +111,12 @@ fn select_targets(arguments: &Arguments) -> Result<Vec<Target>> {
     for target in &targets {
         // This fails for a fixed plan, which has no settings to change.
         target.check_scenario_option("random-settings", /* is_given */ true)?;
+    }
+    if arguments.scripts {
+        targets.retain(can_have_script);
+        if targets.is_empty() {
+            return Err(format!("--scripts: {} cannot have a script", arguments.scenarios.join(", ")).into());
+        }
     }
     for bug in &arguments.bug {
         if !targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug)) {

@@ -127,7 +127,7 @@ impl RandomRuns<'_> {
         let base_target = choose_target(self.targets, seed);
         let second = choose_second_scenario(self.targets, base_target, seed);
         // The input is kept outside the closure, so that a failure has it even after a panic.
-        let mut input = RandomInput::new(seed, self.only_scripts);
+        let mut input = RandomInput::new(base_target, seed, self.only_scripts);
         let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, second, self.bugs, seed)));
         // Saboteurs would take much of the time that is set aside for comparing scripts.
         let is_for_comparison = self.only_scripts && self.comparer.is_some();
@@ -269,6 +269,11 @@ pub fn allows_scripts() -> bool {
     REGISTERED.get().is_none()
 }
 
+/// A random script needs traffic, for which the random calls have no entry.
+pub fn can_have_script(target: &Target) -> bool {
+    !target.protection().entry_kinds().is_empty()
+}
+
 /// What a seed makes of its scenario.
 enum RandomInput {
     Settings(Vec<Setting>),
@@ -277,8 +282,10 @@ enum RandomInput {
 
 impl RandomInput {
     /// An empty input of the kind that `seed` has.
-    fn new(seed: u64, only_scripts: bool) -> Self {
-        if only_scripts || (allows_scripts() && Dice::new(seed, "has a script", 0).per_mille(500)) {
+    fn new(base_target: &Target, seed: u64, only_scripts: bool) -> Self {
+        let is_chosen =
+            only_scripts || (allows_scripts() && Dice::new(seed, "has a script", 0).per_mille(500));
+        if is_chosen && can_have_script(base_target) {
             Self::Script(RandomScript::default())
         } else {
             Self::Settings(Vec::new())

@@ -128,9 +128,8 @@ pub fn change_keys(
     }
 }
 
-/// Sets `key` to each of `values` in turn, until one conflicts with another key or makes the plan's work
-/// exceed `budget`. The last accepted value stays in `scenario`, and is appended to `settings`. Returns whether there
-/// is one.
+/// Sets `key` to each of `values` in turn, until one makes the plan invalid or its work exceed `budget`. The last
+/// accepted value stays in `scenario`, and is appended to `settings`. Returns whether there is one.
 pub fn apply_steps(
     scenario: &mut Scenario,
     seed: u64,
@@ -148,7 +147,7 @@ pub fn apply_steps(
         changed.draws.insert(key.path, Draw::Fixed(value));
         // The setting is in the list while it is tried, so that it is reported if the generator panics.
         settings.push(setting(key.path, key.format(value)));
-        let fits = conflict(&changed).is_none() && is_within_budget(&changed, seed, budget);
+        let fits = conflict(&changed).is_none() && is_valid_within_budget(&changed, seed, budget);
         settings.pop();
         if !fits {
             break;
@@ -161,9 +160,10 @@ pub fn apply_steps(
     is_accepted
 }
 
-fn is_within_budget(scenario: &Scenario, seed: u64, budget: u64) -> bool {
+fn is_valid_within_budget(scenario: &Scenario, seed: u64, budget: u64) -> bool {
     let max_steps = budget.saturating_mul(GENERATION_STEPS_PER_MESSAGE);
-    generate_within(scenario, seed, max_steps).is_some_and(|plan| estimate_work(&plan) <= budget)
+    generate_within(scenario, seed, max_steps)
+        .is_some_and(|plan| estimate_work(&plan) <= budget && plan.check().is_ok())
 }
 
 /// Whether `key` is a number of faults. No flag marks such keys, but they all have a swarm `kind` and this
