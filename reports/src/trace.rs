@@ -285,7 +285,7 @@ impl Trace {
     fn close_slice(&mut self, end: SimTime, track: Track) {
         let Some(OpenSlice { start, name }) = self.open_slices.remove(&track) else { return };
         let duration = micros(SimTime(end.0 - start.0));
-        self.write_event(phase::SLICE, start, track, &name, format_args!(r#""dur":{duration}"#));
+        self.write_event(phase::SLICE, start, track, &name, format_args!(r#""dur":{duration:?}"#));
     }
 
     fn write_metadata(&mut self, track: Track, name: &str, arguments: serde_json::Value) {
@@ -298,7 +298,7 @@ impl Trace {
         let name = json!(name);
         let time = micros(at);
         let common =
-            format_args!(r#""ph":"{phase}","ts":{time},"pid":{process},"tid":{thread},"name":{name}"#);
+            format_args!(r#""ph":"{phase}","ts":{time:?},"pid":{process},"tid":{thread},"name":{name}"#);
         writeln!(self.text, "{{{common},{fields}}},").expect("a string takes any text");
     }
 }

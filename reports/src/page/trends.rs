@@ -181,6 +181,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_year_of_many_scenarios_draws_only_the_chart_that_has_a_step() {
+        let night = |day: u64| {
+            let scenario = |index: u64| {
+                let latency_ns = if index == 7 && day >= 200 { 2_000_000 } else { 1_000_000 };
+                let figures = [(BASELINE_P50.to_owned(), latency_ns)].into();
+                (format!("s{index}"), crate::history::ScenarioResults { figures, ..Default::default() })
+            };
+            NightlyRun { scenarios: (0..60).map(scenario).collect(), ..NightlyRun::default() }
+        };
+        let html = render(&Vec::from_iter((0..365).map(night)), &mut Charts::default()).into_string();
+        assert!(html.contains("Latency at p50 of s7"));
+        assert_eq!(html.matches("<figure>").count(), 1);
+        // Both ends of both levels, in the wide and in the narrow layout.
+        assert_eq!(html.matches("<circle").count(), 8);
+    }
+
+    #[test]
     fn a_step_spans_the_runs_that_skipped_the_baseline() {
         let values = [None, Some(5), Some(5), None, Some(7), None, Some(7)];
         assert_eq!(

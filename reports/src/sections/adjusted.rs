@@ -7,7 +7,7 @@ use groundhog_sim::plan::Adjustment;
 use indexmap::IndexMap;
 
 /// A long script can have thousands of adjustments. The reports in HTML and JSON have all of them.
-const MAX_LINES: usize = 8;
+const MAX_LINES: usize = 12;
 const MAX_NOTED_KEYS: usize = 5;
 
 fn format_signed(value: i64) -> String {
@@ -73,4 +73,24 @@ pub(crate) fn table(totals: &Totals) -> Option<Section> {
     }
     let note = "These settings were not applied as requested. Each row shows the largest change.";
     Some(Section::plain(vec!["key and remedy", "requested", "applied", "times"], rows).with_note(note))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn thousands_of_notes_fit_one_screen_in_the_order_of_the_script() {
+        let note = |entry: usize| {
+            Adjustment::new(&format!("script.{entry}"), 0, None, &format!("missed step {}", entry % 20))
+        };
+        let mut notes = Vec::from_iter((0..5_000).map(note));
+        notes.sort_by(|left, right| left.key.cmp(&right.key));
+        let lines = adjustment_lines(&notes);
+        assert_eq!(
+            lines[0],
+            "script.0, script.20, script.40, script.60, script.80 and 245 more: missed step 0 (in 1 run)"
+        );
+        assert_eq!(lines[MAX_LINES..], ["2,000 more settings, which --json lists"]);
+    }
 }

@@ -162,6 +162,7 @@ fn describe_incident(incident: &Incident) -> Result<String> {
 
 /// The term that explains a stored figure, or else its id.
 fn topic_of_figure(id: &str) -> &str {
-    let topics = [(REMOVAL_PREFIX, "experiment"), (RANGE_PREFIX, "recovery")];
+    let topics =
+        [(REMOVAL_PREFIX, "experiment"), (RANGE_PREFIX, "recovery"), ("groundhog-by-node-", "by-node")];
     topics.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map_or(id, |(_, topic)| topic)
 }

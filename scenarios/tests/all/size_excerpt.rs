@@ -160,7 +160,8 @@ fn the_answer_begins_with_a_limit_that_loses_messages_at_the_present_values() {
     let lifetimes = "--set registry.valid_for_s=60 --set registry.max_lifetime_s=60";
     let command = format!("size steady-registry {LOG} --set links.bandwidth_bytes_per_s=1kB {lifetimes}");
     let rows = String::from_iter((0..30).map(|second| format!("{},a,10000\n", second * 1_000)));
-    let quiet_later = Folder::with("log.csv", format!("time_ms,sender,size\n{rows}7200000,a,10\n"));
+    let later_rows = String::from_iter((1..120).map(|minute| format!("{},a,10\n", minute * 60_000)));
+    let quiet_later = Folder::with("log.csv", format!("time_ms,sender,size\n{rows}{later_rows}"));
     let text = stdout(&quiet_later.run(&command, SUCCESS));
     assert!(text.starts_with("The load exceeds registry.valid_for_s"), "{text}");
     assert!(text.contains("registry.max_lifetime_s"), "{text}");

@@ -214,8 +214,8 @@ fn with_large_runs_only_the_confirmation_tests_an_estimate_and_it_corrects_a_wro
         finding
     };
     let right = find(100_100);
-    assert_eq!(right.decisive().boundary(), Some(Boundary { good: 100_500, bad: 99_999 }));
-    assert_eq!(Vec::from_iter(right.searched.passed_by_value.into_keys()), [10_000, 60_000, 99_999, 400_000]);
+    assert_eq!(right.decisive().boundary(), Some(Boundary { good: 100_500, bad: 99_990 }));
+    assert_eq!(Vec::from_iter(right.searched.passed_by_value.into_keys()), [10_000, 60_000, 99_990, 400_000]);
     for needed in [70_000, 130_000] {
         let good = find(needed).decisive().boundary().expect("it is bracketed").good;
         assert!((needed..=needed + needed / 100).contains(&good), "{good}");

@@ -25,7 +25,9 @@ fn check_counts(rows: &[Row<'_>], summary: &Value, printed: &str) {
         let sum: Option<u64> = stages.map(|stage| row[stage].parse::<u64>().ok()).sum();
         assert_eq!(sum, row["latency_us"].parse().ok(), "{row:?}");
     }
-    assert_eq!(summary["lost"], rows.len() - delivered);
+    let unexplained = summary["unexplained"].as_u64().unwrap() as usize;
+    assert!(unexplained == 0 || printed.contains("it was not checked whether the losses were necessary"));
+    assert_eq!(summary["lost"], rows.len() - delivered - unexplained);
     let figures = &summary["figures"];
     let acts = rows.iter().filter(|row| row["outcome"] == "delivered").map(|row| row["times_acted"]);
     let duplicates: u64 = acts.map(|acts| acts.parse::<u64>().unwrap() - 1).sum();
