@@ -11,13 +11,16 @@ use crate::runner::exit::print_answer;
 use clap::Args;
 use groundhog_reports::Exit;
 
+/// It has no nodes that send to each other.
+const RANDOM_CALLS_SCENARIO: &str = "random-calls";
+
 #[derive(Args)]
 pub struct Arguments {
     /// The topic to list [default: scenario names and an index of topics]
     kind: Option<Kind>,
     /// With `keys`, the section to list, such as mail [default: the keys of the scenario `starter`]
     section: Option<String>,
-    /// With `keys`, list all of them.
+    /// List all keys, and the scenarios and topics that only test Groundhog itself.
     #[arg(long, short)]
     verbose: bool,
     /// Print JSON.
@@ -25,12 +28,27 @@ pub struct Arguments {
     json: bool,
 }
 
-/// The keys that a listing shows.
+/// The keys and scenarios that a listing shows.
 #[derive(Clone, Copy)]
-enum KeySelection<'a> {
-    Starter,
+enum Selection<'a> {
+    /// The keys of the starter, and the scenarios that model a deployment.
+    Usual,
     Section(&'a str),
     All,
+}
+
+impl Selection<'_> {
+    fn terms(self, kind: Kind) -> Vec<Term> {
+        let mut terms = names::all(kind);
+        if kind == Kind::Scenarios && matches!(self, Self::Usual) {
+            terms.retain(|term| {
+                let keys = keys::of_scenario(term.name);
+                term.name != RANDOM_CALLS_SCENARIO
+                    && !keys.iter().any(|path| keys::tests_only_groundhog(path))
+            });
+        }
+        terms
+    }
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -46,19 +64,20 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let width = text::width();
     if !arguments.json {
         // A third-party protection may have empty topics. Hide those, unless the user asked for one by name.
-        kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
+        let is_shown = |kind| !names::all(kind).is_empty() && (arguments.verbose || kind != Kind::Coverage);
+        kinds.retain(|kind| Some(*kind) == arguments.kind || is_shown(*kind));
     }
+    let selection = match &arguments.section {
+        Some(section) => Selection::Section(section),
+        None if arguments.verbose => Selection::All,
+        None => Selection::Usual,
+    };
     let output = if arguments.json {
         topics_json(&kinds)
     } else if arguments.kind.is_some() {
-        let keys = match &arguments.section {
-            Some(section) => KeySelection::Section(section),
-            None if arguments.verbose => KeySelection::All,
-            None => KeySelection::Starter,
-        };
-        full_listing(&kinds, keys, width)
+        full_listing(&kinds, selection, width)
     } else {
-        overview(&kinds, width)
+        overview(&kinds, selection, width)
     };
     print_answer(&output)
 }
@@ -75,11 +94,11 @@ fn check_section(section: &str, arguments: &Arguments) -> Result<()> {
 }
 
 /// The names of the scenarios, and the number of entries in every other topic.
-fn overview(kinds: &[Kind], width: usize) -> String {
+fn overview(kinds: &[Kind], selection: Selection<'_>, width: usize) -> String {
     const COUNT_COLUMN_WIDTH: usize = 26;
     let mut lines = String::new();
     for kind in kinds {
-        let terms = names::all(*kind);
+        let terms = selection.terms(*kind);
         let list_command = command(["list", &text::id(kind)]);
         let singular = kind.singular_noun();
         let noun = if terms.len() == 1 { singular.to_owned() } else { plural(*kind) };
@@ -91,7 +110,9 @@ fn overview(kinds: &[Kind], width: usize) -> String {
     }
     let explain = command(["explain", "NAME"]);
     let run = command(["run", "NAME"]);
-    let hint = format!("{explain} describes an entry; {run} runs a scenario.");
+    let hint = format!(
+        "{explain} describes an entry; {run} runs a scenario; -v lists what only tests Groundhog itself."
+    );
     format!("{lines}\n{}\n", wrapped(&hint, width, 0))
 }
 
@@ -100,29 +121,27 @@ fn plural(kind: Kind) -> String {
 }
 
 /// Every entry of each topic, with its definition.
-fn full_listing(kinds: &[Kind], keys: KeySelection<'_>, width: usize) -> String {
-    kinds.iter().map(|kind| topic_listing(*kind, keys, width)).collect::<Vec<_>>().join("\n")
+fn full_listing(kinds: &[Kind], selection: Selection<'_>, width: usize) -> String {
+    kinds.iter().map(|kind| topic_listing(*kind, selection, width)).collect::<Vec<_>>().join("\n")
 }
 
-fn topic_listing(kind: Kind, selection: KeySelection<'_>, width: usize) -> String {
+fn topic_listing(kind: Kind, selection: Selection<'_>, width: usize) -> String {
     let (note, shown_labels) = note_and_details(kind);
     let mut listing = format!("{}\n", plural(kind));
     if !note.is_empty() {
         listing += &format!("  {}\n", wrapped(note, width - 2, 2));
     }
     let indented = |line: &str| format!("      {}\n", wrapped(line, width - 6, 6));
-    let mut terms = names::all(kind);
+    let mut terms = selection.terms(kind);
     let mut others = 0;
     if kind == Kind::Keys {
-        let starter = keys::of_starter();
+        let starter = keys::of_scenario(STARTER);
         let position = |term: &Term| starter.iter().position(|path| path == term.name);
         terms.sort_by_key(|term| (position(term).unwrap_or(usize::MAX), keys::section_rank(term.name)));
         match selection {
-            KeySelection::Section(section) => {
-                terms.retain(|term| keys::section_of(term.name) == Some(section))
-            }
+            Selection::Section(section) => terms.retain(|term| keys::section_of(term.name) == Some(section)),
             // A third-party command has no starter.
-            KeySelection::Starter if !starter.is_empty() => {
+            Selection::Usual if !starter.is_empty() => {
                 others = terms.extract_if(.., |term| position(term).is_none()).count();
             }
             _ => {}
@@ -206,18 +225,29 @@ mod tests {
         let position =
             |selection, key: &str| topic_listing(Kind::Keys, selection, 80).find(&format!("\n  {key}\n"));
         let positions =
-            ["nodes", "mail.stalls", "traffic.rate_per_s"].map(|key| position(KeySelection::All, key));
+            ["nodes", "mail.stalls", "traffic.rate_per_s"].map(|key| position(Selection::All, key));
         assert!(positions[0].is_some() && positions.is_sorted(), "{positions:?}");
-        assert!(position(KeySelection::Starter, "mail.stalls").is_some());
-        assert_eq!(position(KeySelection::Starter, "guard.probes"), None);
-        assert!(position(KeySelection::Section("guard"), "guard.probes").is_some());
-        assert_eq!(position(KeySelection::Section("guard"), "mail.stalls"), None);
+        assert!(position(Selection::Usual, "mail.stalls").is_some());
+        assert_eq!(position(Selection::Usual, "guard.probes"), None);
+        assert!(position(Selection::Section("guard"), "guard.probes").is_some());
+        assert_eq!(position(Selection::Section("guard"), "mail.stalls"), None);
+    }
+
+    #[test]
+    fn scenarios_that_only_test_groundhog_are_listed_on_request() {
+        let is_listed = |selection: Selection<'_>, name| {
+            selection.terms(Kind::Scenarios).iter().any(|term| term.name == name)
+        };
+        for name in ["hostile-peers", "guard-edges", "random-calls"] {
+            assert!(is_listed(Selection::All, name) && !is_listed(Selection::Usual, name), "{name}");
+        }
+        assert!(is_listed(Selection::Usual, "all-faults") && is_listed(Selection::Usual, "mesh"));
     }
 
     #[test]
     fn lists_fit_80_columns_and_include_every_name() {
-        let listed = full_listing(&Kind::visible(), KeySelection::All, 80);
-        let overview = overview(&Kind::visible(), 80);
+        let listed = full_listing(&Kind::visible(), Selection::All, 80);
+        let overview = overview(&Kind::visible(), Selection::All, 80);
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
         let as_json = topics_json(&Kind::visible());

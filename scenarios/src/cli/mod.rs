@@ -50,7 +50,7 @@ Try this first:
 
   groundhog run SCENARIO --seed 7
 
-`groundhog list` shows all scenarios, and `groundhog --help` all commands.
+`groundhog list` shows the scenarios, and `groundhog --help` all commands.
 ";
 
 /// Help is wrapped to this many columns even in a wider terminal.

@@ -1,6 +1,6 @@
 //! The scenario keys of all protections, for `groundhog list keys` and the manual.
 
-use crate::input::catalogue::{CATALOGUE, STARTER};
+use crate::input::catalogue::CATALOGUE;
 use crate::process::registration::documented_protections;
 use groundhog_sim::internal::external;
 use groundhog_sim::internal::plan::Notation;
@@ -81,11 +81,16 @@ pub fn sections() -> Vec<&'static str> {
     ranks.into_iter().map(|(_, section)| section).collect()
 }
 
-/// The paths of the keys that the starter scenario sets, in the order of its file.
-pub fn of_starter() -> Vec<String> {
-    let Some(starter) = CATALOGUE.iter().find(|entry| entry.name == STARTER) else { return Vec::new() };
+/// Whether a key only makes calls or sends frames that no honest node would, to test the built-in engine.
+pub fn tests_only_groundhog(path: &str) -> bool {
+    path.starts_with("peers.hostile_") || path.ends_with(".probes")
+}
+
+/// The paths of the keys that a scenario of the catalogue sets, in the order of its file.
+pub fn of_scenario(name: &str) -> Vec<String> {
+    let Some(scenario) = CATALOGUE.iter().find(|entry| entry.name == name) else { return Vec::new() };
     // A third-party scenario of that name may be invalid, which is reported when it is run.
-    let Ok(document) = DeTable::parse(starter.text) else { return Vec::new() };
+    let Ok(document) = DeTable::parse(scenario.text) else { return Vec::new() };
     let mut keys = Vec::new();
     for (name, value) in document.get_ref() {
         match value.get_ref().as_table() {

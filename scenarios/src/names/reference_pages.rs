@@ -106,7 +106,7 @@ fn keys_page() -> String {
         if PLACEMENT_KEYS.contains(&name) && section != "traffic" {
             continue;
         }
-        if STAGING_SECTIONS.contains(&section) {
+        if STAGING_SECTIONS.contains(&section) || keys::tests_only_groundhog(key.path) {
             continue;
         }
         let applies_to = describe_scope(section, protections);
