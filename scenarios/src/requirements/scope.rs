@@ -81,6 +81,11 @@ impl Scope {
         self.end.is_some()
     }
 
+    /// Removes the end of its period, if that is later than `last`.
+    pub fn open_if_after(&mut self, last: SimTime) {
+        self.end.take_if(|end| *end > last);
+    }
+
     /// The length of its period, if that has an end.
     pub fn length_ns(&self) -> Option<u64> {
         Some(self.end?.0 - self.start.0)

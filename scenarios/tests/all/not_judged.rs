@@ -68,6 +68,7 @@ fn a_run_that_ends_before_the_steady_state_judges_only_its_own_period() {
         "before the steady state",
     );
     folder.run(&format!("{FILLING} --require undelivered{{at=..60s}}==0"), SUCCESS);
+    folder.run(&format!("{FILLING} --require undelivered{{at=..1h}}==0"), INCOMPLETE);
     folder.assert_prints(&format!("{FILLING} --set require=['undelivered==0']"), INCOMPLETE, "not judged");
 }
 
