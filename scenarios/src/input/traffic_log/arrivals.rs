@@ -152,6 +152,7 @@ impl Arrivals {
             self.sent[row.sender_number() as usize].0 += messages;
             row.class = class.map(read_class).transpose()?;
             row.bytes = size.map(|text| self.read_size(text)).transpose()?;
+            self.remarks.missing_sizes += u64::from(size.is_none() && self.layout.contains_key(&Field::Size));
         }
         let form = self.form.expect("a time was read");
         if self.example.is_empty() {

@@ -35,6 +35,7 @@ pub struct Remarks {
     pub has_grouped_time: bool,
     pub clamped_sizes: u64,
     pub missing_counts: u64,
+    pub missing_sizes: u64,
     /// The number of messages without a sender, if they are few.
     pub missing_senders: u64,
     /// Their number, if they are so many that no sender is used.
@@ -118,6 +119,10 @@ impl Remarks {
         }
         if self.missing_counts > 0 {
             text += &format!(" Took {} as 0.", counted(self.missing_counts, "missing count"));
+        }
+        if self.missing_sizes > 0 {
+            text +=
+                &format!(" Took {} as {}.", counted(self.missing_sizes, "missing size"), TRAFFIC.bytes.path);
         }
         if self.clamped_sizes > 0 {
             let sizes = counted(self.clamped_sizes, "size");

@@ -336,6 +336,12 @@ fn the_summary_has_the_rates_and_everything_that_was_left_out_or_changed() {
     );
 }
 
+#[test]
+fn the_summary_counts_the_rows_without_a_size() {
+    let (_, summary) = read("time_s,size\n0,10\n1,\n2,NaN\n3,40", "").unwrap();
+    assert!(summary.contains("Took 2 missing sizes as traffic.bytes."), "{summary}");
+}
+
 fn lines(header: &str, row: impl Fn(u64) -> String) -> String {
     (0..100).fold(header.to_owned(), |text, index| text + "\n" + &row(index))
 }
