@@ -12,9 +12,6 @@ use groundhog_reports::internal::{adjustment_lines, measurement};
 use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::plan::Adjustment;
 
-/// The range of the errors in the table of the manual.
-const MEASURED_ERROR: &str = "from 32 % too low to 21 % too high, and p99 up to four times too low";
-
 impl Analysis<'_> {
     /// What the trials have shown beside the answer, or have left untested.
     pub(super) fn warnings(&self, finding: &Finding) -> Vec<Warning> {
@@ -109,8 +106,8 @@ impl Analysis<'_> {
             return None;
         }
         Some(format!(
-            "The answer holds for {}. With a calibrated profile, simulated throughput \
-             was {MEASURED_ERROR} (docs/reference/calibration.md).",
+            "The answer holds for {}. Even with a calibrated profile, simulated throughput and p99 \
+             can be off by a factor of two or more (docs/reference/calibration.md).",
             self.experiment.machine()
         ))
     }
