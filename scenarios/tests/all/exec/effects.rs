@@ -63,7 +63,7 @@ fn a_script_strikes_a_service_between_its_commits() {
         { do = 'replay', at_us = '1s', node = 0, to = 1, number = 9 },\n]";
     let project = project(BY_FILE).with_file("script.toml", scenario);
     let run = |mode| format!("run script.toml --no-shrink {}", service(mode));
-    let text = project.assert_run(&run(""), exit::SUCCESS, "script.2: replay never struck");
+    let text = project.assert_run(&run(""), exit::INCOMPLETE, "script.2: replay never struck");
     assert!(text.contains("2 sent, 2 delivered") && !text.contains("script.1"), "{text}");
     project.assert_run(&run("claims-first"), exit::FAILED, "claimed before its effect is committed");
 }
