@@ -16,7 +16,7 @@ jobs:
     # The script installs Debian packages as root. Without --init, nothing would reap the processes that the tests orphan.
     # `exec` confines its programs with namespaces, which needs --privileged.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6
@@ -30,4 +30,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run

@@ -11,7 +11,7 @@ jobs:
     # A build on the runner's own, newer glibc would not start on Debian 12, Ubuntu 22.04 or RHEL 9.
     # The check of the packages runs `exec`, whose namespaces need --privileged.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     defaults:
       run:

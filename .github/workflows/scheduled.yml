@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 240
     # The test of the Slurm recipe creates its own namespaces, which needs --privileged.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6
@@ -32,6 +32,9 @@ jobs:
           go-version: stable
           cache: false
       - run: GOBIN=/usr/local/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/full
   nightly:
     runs-on: ubuntu-latest

@@ -131,7 +131,7 @@ pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
 pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> Vec<(&'static str, String)> {
     let measured = &totals.measurements();
     // A third-party protection may have metrics with the same ids.
-    let external = Some(measured).filter(|_| tested(totals).is_external());
+    let external = tested(totals).is_external().then_some(measured);
     let lines = [
         (THROUGHPUT, throughput(measured, totals.seeds)),
         (REFUSED, counts_by_frequency(totals.account.by_reason(Loss::is_refusal))),

@@ -1,7 +1,7 @@
 # The Job that kubernetes.sh submits, after filling in the values between @ signs. It needs Kubernetes 1.29 or later, a
 # ReadWriteMany volume claim named `night`, and an image with the command, for example:
 #
-#   FROM rust:1.95
+#   FROM rust:1.100
 #   COPY . /groundhog
 #   RUN cargo install --path /groundhog/scenarios --locked
 apiVersion: batch/v1

@@ -97,7 +97,7 @@ pub(super) struct ClosedBatch {
 /// What was rolled back after a failure.
 pub(super) struct Rollback {
     /// The failed batch, followed by the gathering batch if that was rolled back too.
-    pub(super) batches: SmallVec<[Arc<Batch>; 2]>,
+    pub(super) batches: SmallVec<Arc<Batch>, 2>,
     pub(super) transition_count: u32,
     /// The digest of the tables after the rollback, with which an observer can check that it was exact.
     pub(super) state_digest: [u8; 32],
@@ -156,7 +156,7 @@ impl<S: State> Core<S> {
     ///
     /// Skips records that do not exist or that the batch in flight removes, because they will have no version
     /// on disk.
-    pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Dependencies {
+    pub(super) fn generations_of(&self, keys: &mut SmallVec<S::Key, 4>) -> Dependencies {
         if keys.len() > 1 {
             keys.sort_unstable();
             keys.dedup();

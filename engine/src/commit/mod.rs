@@ -127,14 +127,14 @@ pub struct Staging<'a, S: State> {
     transition: TransitionNumber,
     batch: BatchNumber,
     /// The records that it changed.
-    staged: SmallVec<[S::Key; 4]>,
+    staged: SmallVec<S::Key, 4>,
     /// The records that it read.
-    read_keys: SmallVec<[S::Key; 4]>,
+    read_keys: SmallVec<S::Key, 4>,
     /// The undo log of the gathering batch.
     undo: &'a mut Vec<(TransitionNumber, S::Undo)>,
     /// Undo entries of memory-only effects. They stay here until the transition stages a record, because a
     /// transition that stages none may join the batch in flight instead of the gathering one.
-    memory_only_undo: SmallVec<[S::Undo; 2]>,
+    memory_only_undo: SmallVec<S::Undo, 2>,
     /// Whether the result is returned without waiting for a batch; see [`Self::release_early`].
     releases_early: bool,
     /// Set by [`Self::write_behind`], for injected bugs.

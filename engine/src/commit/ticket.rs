@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 
 /// The records that a result depends on, each with the batch that wrote the value that was read. Most results
 /// read one record.
-pub(super) type Dependencies = SmallVec<[(RecordName, BatchNumber); 2]>;
+pub(super) type Dependencies = SmallVec<(RecordName, BatchNumber), 2>;
 
 /// How a batch ended.
 #[derive(Debug)]

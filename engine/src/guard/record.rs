@@ -59,8 +59,7 @@ pub enum Row {
 
 /// Encodes a peer's record: version, regime, highest sequence, and `stamped_before` unless that is 0.
 pub fn encode(semantics: u32, regime: Regime, highest: Sequence, stamped_before: WallMs) -> Bytes {
-    let mut value =
-        postcard::to_allocvec(&(semantics, regime as u8, highest)).expect("three numbers are encoded");
+    let mut value = postcard::to_vec(&(semantics, regime as u8, highest)).expect("three numbers are encoded");
     if stamped_before.0 > 0 {
         number(stamped_before.0, &mut value);
     }
@@ -95,7 +94,7 @@ pub fn decode(value: &[u8], semantics: u32, bugs: Bugs) -> Option<Row> {
 
 /// Encodes this node's lease record: version, and the last sequence of the lease.
 pub fn encode_own(semantics: u32, lease: u64) -> Bytes {
-    postcard::to_allocvec(&(semantics, lease)).expect("two numbers are encoded").into()
+    postcard::to_vec(&(semantics, lease)).expect("two numbers are encoded").into()
 }
 
 /// Decodes the lease, or returns `None` if it is malformed or of an unknown version. Legacy leases are

@@ -98,7 +98,7 @@ pub struct Malformed {
 impl Frame {
     /// Encodes the frame. A message's body follows its header.
     pub fn encode(&self) -> Bytes {
-        let mut bytes = postcard::to_stdvec(self).expect("a frame is plain data");
+        let mut bytes = postcard::to_vec(self).expect("a frame is plain data");
         if let Frame::Message { message, .. } = self {
             bytes.extend_from_slice(&message.body);
         }

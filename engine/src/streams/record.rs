@@ -301,12 +301,7 @@ pub fn parse_storage_key(text: &str) -> Option<(Table, StreamKey)> {
     let (table, digits) = [(Table::Sender, ":sender:"), (Table::Receiver, ":receiver:")]
         .into_iter()
         .find_map(|(table, label)| Some((table, rest.strip_prefix(label)?)))?;
-    let pairs = digits.as_bytes().chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return None;
-    }
-    let parse_hex_byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    let encoded = pairs.map(parse_hex_byte).collect::<Option<Vec<u8>>>()?;
+    let encoded = const_hex::decode(digits).ok()?;
     let (key, rest) = postcard::take_from_bytes::<StreamKey>(&encoded).ok()?;
     // Accept only the text that `storage_key` writes, so that no stream has two keys.
     let is_canonical = rest.is_empty() && *storage_key(table, &key) == *text;

@@ -54,7 +54,7 @@ fn widest_receiver_bytes(window: &Window, custody_entries: usize) -> usize {
 
 #[test]
 fn the_longest_time_of_the_format_takes_19_bytes() {
-    assert_eq!(postcard::to_allocvec(&u128::MAX).unwrap().len(), FORMAT_TIME_BYTES);
+    assert_eq!(postcard::to_vec(&u128::MAX).unwrap().len(), FORMAT_TIME_BYTES);
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn an_invalid_window_custody_list_or_time_gives_its_own_error() {
     let high = Sequence(7);
     let build_record = |slots, custody, spent_ms: u128| {
         let layout = (RECEIVER_TAG, widest_key(), (high, slots), custody, Introducer::Own, spent_ms);
-        postcard::to_allocvec(&layout).unwrap()
+        postcard::to_vec(&layout).unwrap()
     };
     let entry = CustodyEntry { sequence: Sequence(1), digest: [0; 32], spent: WallMs(1) };
     let spent_ms = 1;
@@ -275,7 +275,7 @@ proptest! {
         spent in any::<u64>(),
     ) {
         let sender = encode_sender(&key, Sequence(leased));
-        prop_assert_eq!(&sender, &postcard::to_allocvec(&Layout::Sender(key, Sequence(leased))).unwrap());
+        prop_assert_eq!(&sender, &postcard::to_vec(&Layout::Sender(key, Sequence(leased))).unwrap());
         prop_assert_eq!(decode(&sender), Ok(Stored::Sender { key, leased: Sequence(leased) }));
 
         let (first_sequence, _) = arrivals[0];
@@ -292,7 +292,7 @@ proptest! {
         let accepted = window.slots().map(|slot| slot.copied());
         let layout = LayoutWindow { high: window.high(), accepted };
         let layout = Layout::Receiver(key, Box::new(layout), custody.clone(), introducer, WallMs(spent));
-        prop_assert_eq!(&receiver, &postcard::to_allocvec(&(layout, issued)).unwrap());
+        prop_assert_eq!(&receiver, &postcard::to_vec(&(layout, issued)).unwrap());
         let expected = Stored::Receiver { key, window, custody, introducer, spent: WallMs(spent), issued };
         prop_assert_eq!(decode(&receiver), Ok(expected));
     }

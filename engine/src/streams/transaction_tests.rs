@@ -104,7 +104,7 @@ proptest! {
             lifetime_ms,
             seal: postcard_seal(&transaction.seal.delegation, &transaction.seal.signature),
         };
-        let reference_encoding = postcard::to_allocvec(&layout).unwrap();
+        let reference_encoding = postcard::to_vec(&layout).unwrap();
         let expected = &reference_encoding[..];
         prop_assert_eq!(transaction.encoded(), expected);
         prop_assert_eq!(transaction.digest(), sha256(&[expected]));

@@ -154,7 +154,7 @@ mod tests {
         fn numbers_match_postcard_and_round_trip(value in prop_oneof![any::<u64>(), 0u64..300, Just(u64::MAX)]) {
             let mut out = Vec::new();
             put_number(&mut out, value);
-            prop_assert_eq!(&out, &postcard::to_allocvec(&value).unwrap());
+            prop_assert_eq!(&out, &postcard::to_vec(&value).unwrap());
             let bytes = Bytes::from(out);
             let mut reader = Reader::new(&bytes, 0);
             prop_assert_eq!(reader.number("value"), Ok(value));
@@ -176,7 +176,7 @@ mod tests {
         fn a_did_is_written_as_serde_writes_it(did in any::<[u8; 20]>()) {
             let mut out = Vec::new();
             put_did(&mut out, &Did(did));
-            prop_assert_eq!(out, postcard::to_allocvec(&Did(did)).unwrap());
+            prop_assert_eq!(out, postcard::to_vec(&Did(did)).unwrap());
         }
     }
 

@@ -90,7 +90,7 @@ fn render_block(columns: &[&Column], available_width: usize) -> String {
     // Divide the spare width among the gaps between the columns.
     let gap = (spare / (columns.len() - 1).max(1)).clamp(MIN_GAP, MAX_GAP);
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     for row in 0..columns[0].cells.len() {
         table.add_row(columns.iter().map(|column| &column.cells[row]));
     }

@@ -8,11 +8,11 @@
 //!     assert!(filter.accepts(&Item::new(64))); // returned false
 //! ```
 
+use crate::Item;
 use crate::promise::Promise;
 use crate::reference::{Expected, Reason};
 use crate::run::{ExecutedStep, Failure, Step, Violation};
 use crate::shrink::RELIABILITY_RUNS;
-use crate::Item;
 
 /// Formats a failure that reproduced in `failing_runs` of [`RELIABILITY_RUNS`] runs.
 pub(crate) fn failure_message(promise: &Promise, failure: &Failure, failing_runs: usize) -> String {

@@ -267,10 +267,6 @@ impl Promise {
     /// How far below the highest accepted position an item may be. If numbers wrap, this is a quarter of the
     /// range, so that a filter can always tell an old number from a new one.
     pub(crate) fn max_lag(&self) -> u64 {
-        if self.wraps {
-            self.number_count() / 4
-        } else {
-            u64::MAX
-        }
+        if self.wraps { self.number_count() / 4 } else { u64::MAX }
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::promise::{Full, Memory};
 use crate::{Item, Promise};
-use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -111,7 +111,7 @@ fn spin_barrier(barrier_arrivals: &AtomicUsize, round: usize) {
     let mut spins = 0u32;
     while barrier_arrivals.load(Ordering::SeqCst) < 2 * (round + 1) {
         spins += 1;
-        if spins % 64 == 0 {
+        if spins.is_multiple_of(64) {
             thread::yield_now();
         } else {
             std::hint::spin_loop();

@@ -3,9 +3,9 @@
 //! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
 //! that fails in the same way, until nothing changes or its budget is spent.
 
-use crate::promise::Promise;
-use crate::run::{run, Failure, MakeFilter, Step};
 use crate::Item;
+use crate::promise::Promise;
+use crate::run::{Failure, MakeFilter, Step, run};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 

@@ -50,7 +50,7 @@ impl Promise {
             assert!(is_multiple, "lifetime({ms}, {unit_ms}): {ms} is not a multiple of {unit_ms}");
             let future_ms = self.future_ms;
             assert!(
-                future_ms % unit_ms == 0,
+                future_ms.is_multiple_of(unit_ms),
                 "future_timestamps({future_ms}) is not a multiple of {unit_ms}"
             );
             assert!(ms > 0, "a lifetime of 0 ms requires nothing, {VACUOUS}");

@@ -50,17 +50,13 @@ pub(crate) fn untested(promise: &Promise, highest_position: u64, longest_tested_
 /// Formats a large number whose bits are all ones as `2^N - 1`, and any other in decimal.
 fn format_number(value: u64) -> String {
     let bits = value.trailing_ones();
-    if bits > 16 && bits == value.count_ones() {
-        format!("2^{bits} - 1")
-    } else {
-        value.to_string()
-    }
+    if bits > 16 && bits == value.count_ones() { format!("2^{bits} - 1") } else { value.to_string() }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::verdict::run_checks;
-    use crate::{with_sender, Promise};
+    use crate::{Promise, with_sender};
     use std::collections::BTreeSet;
 
     /// The summary of a passed check. The filter remembers every item, so it satisfies all promises in these

@@ -3,13 +3,13 @@
 //!
 //! A *sequence* is a list of steps, such as offering an item, that runs against one fresh filter.
 
+use crate::Item;
 use crate::failure_message::failure_message;
 use crate::promise::{Full, Memory, Promise};
-use crate::run::{run, without_panic_messages, ExecutedStep, MakeFilter, Step};
+use crate::run::{ExecutedStep, MakeFilter, Step, run, without_panic_messages};
 use crate::sequences::sequences;
 use crate::shrink::shrink;
 use crate::untested::untested;
-use crate::Item;
 use std::time::{Duration, Instant};
 
 /// Returns a summary of the passed check, or a description of the violation.
@@ -129,9 +129,5 @@ fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<St
         }
     }
     let counts = format!("refused {refused} of {offered} new items, and the promise allows one in {one_in}");
-    if refused * one_in > offered * RATE_TOLERANCE {
-        Err(counts)
-    } else {
-        Ok(format!("; {counts}"))
-    }
+    if refused * one_in > offered * RATE_TOLERANCE { Err(counts) } else { Ok(format!("; {counts}")) }
 }

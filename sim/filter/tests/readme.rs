@@ -1,4 +1,4 @@
-use groundhog_filter::{check, Item, Promise};
+use groundhog_filter::{Item, Promise, check};
 
 #[test]
 fn each_packet_is_accepted_once() {

@@ -101,7 +101,7 @@ const ATTACKER: Did = Did([3; 20]);
 /// Delivers a new attempt of an opening every 25 ms, without end. By default the limit on introductions gains
 /// one token every 125 ms, so the flood takes each token soon after it appears.
 async fn flood_with_openings(world: &World, device: &Receipts) {
-    for attempt in 0.. {
+    for attempt in 0..u32::MAX {
         let _ = device.receive(Sender::Claimed(ATTACKER), &frame(message(Kind::Opening, 9), attempt));
         world.advance_ms(25).await;
     }

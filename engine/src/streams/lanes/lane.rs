@@ -21,9 +21,9 @@ pub(super) struct Lane<T> {
     window: u64,
     queue_max_frames: u32,
     /// The unsent frames of the transfer that is being sent; empty between two transfers.
-    current_frames: smallvec::IntoIter<[T; 1]>,
+    current_frames: smallvec::IntoIter<T, 1>,
     /// Transfers that have not started, oldest first.
-    waiting_transfers: VecDeque<SmallVec<[T; 1]>>,
+    waiting_transfers: VecDeque<SmallVec<T, 1>>,
     /// The number of frames in `current_frames` and `waiting_transfers` together.
     queued_frames: u32,
     /// The number that the next push gets.
@@ -60,7 +60,7 @@ impl<T> Lane<T> {
     }
 
     /// Queues a whole transfer, or nothing of it.
-    pub(super) fn push(&mut self, frames: SmallVec<[T; 1]>) -> Result<TransferId, LaneError> {
+    pub(super) fn push(&mut self, frames: SmallVec<T, 1>) -> Result<TransferId, LaneError> {
         let class = self.class;
         if frames.is_empty() {
             return Err(LaneError::Empty { class });

@@ -158,11 +158,7 @@ impl<T> Outbound<T> {
     ///
     /// # Errors
     /// [`LaneError::QueueFull`] or [`LaneError::Empty`]. Nothing was queued.
-    pub fn push(
-        &mut self,
-        class: Class,
-        frames: impl Into<SmallVec<[T; 1]>>,
-    ) -> Result<TransferId, LaneError> {
+    pub fn push(&mut self, class: Class, frames: impl Into<SmallVec<T, 1>>) -> Result<TransferId, LaneError> {
         self.lanes[class.index()].push(frames.into())
     }
 

@@ -13,14 +13,14 @@ use crate::streams::payload::Payload;
 use crate::streams::transaction::{Draft, DraftError, Transaction};
 use crate::streams::{Reserving, StreamsConfig};
 use bytes::Bytes;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::num::NonZeroU64;
 
 /// A message that is ready to send. To retry, send the same frames again.
 #[derive(Clone, Debug)]
 pub struct Signed {
     transaction: Transaction,
-    frames: SmallVec<[Bytes; 1]>,
+    frames: SmallVec<Bytes, 1>,
 }
 
 impl Signed {
@@ -68,7 +68,7 @@ impl Node {
         let payload = self.sign_payload(draft, &signer, &mut work)?;
         let frames = match self.split(&payload, draft.destination, &signer, &mut work)? {
             Some(envelopes) => envelopes.iter().map(|envelope| envelope.encoded().clone()).collect(),
-            None => smallvec![payload.encoded().clone()],
+            None => SmallVec::from([payload.encoded().clone()]),
         };
         self.streams.host.charge(work).await;
         Ok(Signed { transaction: payload.transaction, frames })

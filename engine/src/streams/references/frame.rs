@@ -87,7 +87,7 @@ impl ReceivedReferences {
         &mut self,
         frame: Bytes,
         now: MonotonicNs,
-    ) -> (Result<Payload, FrameError>, SmallVec<[Answer; 2]>) {
+    ) -> (Result<Payload, FrameError>, SmallVec<Answer, 2>) {
         let mut answers = SmallVec::new();
         if !frame.starts_with(LINK_FRAME_MARKER) {
             return (Payload::decode(frame).map_err(FrameError::from), answers);
@@ -102,7 +102,7 @@ impl ReceivedReferences {
         &mut self,
         parts: &FrameParts,
         now: MonotonicNs,
-        answers: &mut SmallVec<[Answer; 2]>,
+        answers: &mut SmallVec<Answer, 2>,
     ) -> Result<Payload, FrameError> {
         let mut resolve = |proof, slot| {
             let resolved = self.resolve(slot, now);

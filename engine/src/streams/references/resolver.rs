@@ -42,7 +42,7 @@ pub struct Resolution {
     /// flow-control credit to the peer.
     pub payload: Option<Bytes>,
     /// Answers to send back over the same connection.
-    pub answers: SmallVec<[Answer; 2]>,
+    pub answers: SmallVec<Answer, 2>,
     /// The number of references that were replaced in `payload`.
     pub references: u8,
     /// The number of entries in the connection's table, if the table was consulted.

@@ -67,8 +67,8 @@ impl StateDigest {
     /// Adds a record's value.
     pub fn add(&mut self, value: &[u8]) {
         let hash = sha256(&[value]);
-        for (word, part) in self.0.iter_mut().zip(hash.chunks_exact(8)) {
-            *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
+        for (word, part) in self.0.iter_mut().zip(hash.as_chunks().0) {
+            *word = word.wrapping_add(u64::from_le_bytes(*part));
         }
     }
 

@@ -2,7 +2,7 @@
 
 /// An array of counts, indexed from 1, with updates and prefix sums in logarithmic time.
 pub(super) struct FenwickTree {
-    /// Element `i` is the sum of the `lowest_set_bit(i)` counts that end at index `i`.
+    /// Element `i` is the sum of the `i.isolate_lowest_one()` counts that end at index `i`.
     partial_sums: Vec<i32>,
 }
 
@@ -15,7 +15,7 @@ impl FenwickTree {
     pub(super) fn add(&mut self, mut index: usize, delta: i32) {
         while index < self.partial_sums.len() {
             self.partial_sums[index] += delta;
-            index += lowest_set_bit(index);
+            index += index.isolate_lowest_one();
         }
     }
 
@@ -24,12 +24,8 @@ impl FenwickTree {
         let mut sum = 0;
         while index > 0 {
             sum += self.partial_sums[index];
-            index -= lowest_set_bit(index);
+            index -= index.isolate_lowest_one();
         }
         sum
     }
-}
-
-const fn lowest_set_bit(value: usize) -> usize {
-    value & value.wrapping_neg()
 }

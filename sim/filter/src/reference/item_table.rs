@@ -1,7 +1,7 @@
 //! What the reference model remembers about each item. Offers are numbered from 1.
 
-use crate::item::hash64;
 use crate::Item;
+use crate::item::hash64;
 
 /// What an item has in common with its duplicates.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]

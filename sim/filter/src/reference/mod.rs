@@ -14,8 +14,8 @@
 mod fenwick_tree;
 mod item_table;
 
-use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
 use crate::Item;
+use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
 use fenwick_tree::FenwickTree;
 use item_table::{ItemHistory, ItemTable};
 use std::collections::VecDeque;

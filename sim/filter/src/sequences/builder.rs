@@ -1,9 +1,9 @@
 //! Turns positions into the steps of a sequence. The caller sets the builder's sender, epoch and clock, which
 //! apply to the items that it offers next.
 
+use crate::Item;
 use crate::promise::{Memory, Promise};
 use crate::run::Step;
-use crate::Item;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

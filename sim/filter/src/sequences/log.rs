@@ -1,6 +1,6 @@
 //! Systematic sequences for a log.
 
-use super::pattern::{variations, Pattern, Variation};
+use super::pattern::{Pattern, Variation, variations};
 use super::positions::reversed;
 use crate::promise::Promise;
 

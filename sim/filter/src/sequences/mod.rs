@@ -17,7 +17,7 @@ use crate::promise::{Lifetime, Memory, Promise};
 use crate::run::Step;
 use builder::SequenceBuilder;
 use log::log_patterns;
-use random::{interleaved, random_sequence, RANDOM_SEQUENCES};
+use random::{RANDOM_SEQUENCES, interleaved, random_sequence};
 use window::window_patterns;
 
 /// All sequences for this promise.

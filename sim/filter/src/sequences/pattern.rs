@@ -1,7 +1,7 @@
 //! The outline that all systematic sequences share: four phases of positions. A variation adds a restart,
 //! forgeries, a new epoch or waits, if the promise covers them.
 
-use super::builder::{round_down, SequenceBuilder};
+use super::builder::{SequenceBuilder, round_down};
 use crate::promise::{Lifetime, Promise};
 use crate::run::Step;
 

@@ -1,8 +1,8 @@
 //! Random sequences from fixed seeds, for one sender or for several.
 
-use super::builder::{round_down, SequenceBuilder, Signature};
+use super::builder::{SequenceBuilder, Signature, round_down};
 use super::pattern::Variation;
-use super::positions::{boundary_distances, lead_in, start_positions, BELOW_WINDOW, WORD_BITS};
+use super::positions::{BELOW_WINDOW, WORD_BITS, boundary_distances, lead_in, start_positions};
 use crate::item::hash64;
 use crate::promise::{Lifetime, Memory, Promise};
 use crate::run::Step;

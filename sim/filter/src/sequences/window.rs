@@ -5,8 +5,8 @@
 //! replays the first.
 
 use super::builder::round_down;
-use super::pattern::{variations, Pattern};
-use super::positions::{boundary_distances, lead_in, reversed, start_positions, BELOW_WINDOW, WORD_BITS};
+use super::pattern::{Pattern, variations};
+use super::positions::{BELOW_WINDOW, WORD_BITS, boundary_distances, lead_in, reversed, start_positions};
 use crate::promise::Promise;
 
 /// The most consecutive positions that are all offered. A longer range is sampled to keep sequences short.

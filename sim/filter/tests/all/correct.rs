@@ -3,7 +3,7 @@
 use crate::filters::{
     BitmaskWindow, Bloom, Bug::None as NoBug, Log, RingWindow, SavedCounter, WrappingWindow,
 };
-use groundhog_filter::{check, All, Filter, Forgets, Highest, Item, Promise, Refuses};
+use groundhog_filter::{All, Filter, Forgets, Highest, Item, Promise, Refuses, check};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The resolution of the clock of each filter whose items expire.

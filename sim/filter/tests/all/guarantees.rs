@@ -5,7 +5,7 @@
 
 use crate::filters::{BitmaskWindow, Bug};
 use crate::{failure_summary, panic_message};
-use groundhog_filter::{check, with_sender, Filter, Item, Promise, Refuses};
+use groundhog_filter::{Filter, Item, Promise, Refuses, check, with_sender};
 use std::collections::BTreeMap;
 
 /// How far a timestamp may be from the receiver's clock. It is also the lifetime of an item.
@@ -143,8 +143,10 @@ fn one_sender_must_not_move_the_window_of_another() {
             highest - item.number < 64 && windows.accepts_from(sender, item)
         })
     };
-    assert!(failure_summary(Promise::window(64).senders(2), make)
-        .starts_with("refused a new item: 64 from sender"));
+    assert!(
+        failure_summary(Promise::window(64).senders(2), make)
+            .starts_with("refused a new item: 64 from sender")
+    );
 }
 
 #[test]

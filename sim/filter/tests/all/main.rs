@@ -8,8 +8,8 @@ mod guarantees;
 mod messages;
 mod shared;
 
-use groundhog_filter::{check, Filter, Promise};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use groundhog_filter::{Filter, Promise, check};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// The panic message of `work`.
 fn panic_message(work: impl FnOnce()) -> String {

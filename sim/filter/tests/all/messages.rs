@@ -3,7 +3,7 @@
 
 use crate::filters::{BitmaskWindow, Bug, Log, RingWindow};
 use crate::panic_message;
-use groundhog_filter::{check, Filter, Highest, Item, Promise, Refuses};
+use groundhog_filter::{Filter, Highest, Item, Promise, Refuses, check};
 use std::cell::Cell;
 
 /// The size of a ring whose window is 64 numbers.

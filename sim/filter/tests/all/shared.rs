@@ -2,10 +2,10 @@
 
 use crate::filters::{BitmaskWindow, Bug};
 use crate::panic_message;
-use groundhog_filter::{check_shared, Filter, Forgets, Item, Promise, Refuses};
+use groundhog_filter::{Filter, Forgets, Item, Promise, Refuses, check_shared};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 #[test]
 fn a_window_under_one_lock_accepts_nothing_twice() {

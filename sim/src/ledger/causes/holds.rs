@@ -136,7 +136,7 @@ impl Causes {
         if self.holds.by_queue.is_empty() {
             return None;
         }
-        let mut shares: SmallVec<[Share; 4]> = SmallVec::new();
+        let mut shares: SmallVec<Share, 4> = SmallVec::new();
         self.visit_waits(trail, |queue, wait| {
             for (by, held) in self.holds.during(queue, wait) {
                 let index = shares.iter().position(|share| share.by == by).unwrap_or_else(|| {

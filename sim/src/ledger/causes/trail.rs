@@ -31,7 +31,7 @@ pub(crate) struct Trail {
     pub sender: NodeId,
     pub receiver: NodeId,
     pub lane: Lane,
-    pub hops: SmallVec<[Hop; 1]>,
+    pub hops: SmallVec<Hop, 1>,
     /// Whether carriers hold it until its receiver fetches it.
     pub is_mail: bool,
 }

@@ -67,7 +67,7 @@ impl Attack {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeriodId(pub(crate) u32);
 
-pub(crate) type Periods = smallvec::SmallVec<[PeriodId; 2]>;
+pub(crate) type Periods = smallvec::SmallVec<PeriodId, 2>;
 
 /// The time in which one fault or attack was in effect.
 pub(crate) struct Period {

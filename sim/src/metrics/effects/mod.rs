@@ -201,7 +201,7 @@ impl FaultEffects {
 
     /// Counts a message once for each kind of fault that it met.
     fn count_by_kind(&mut self, met: &[PeriodId], column: fn(&mut FaultEffect) -> &mut u64) {
-        let mut kinds: SmallVec<[&str; 4]> = SmallVec::new();
+        let mut kinds: SmallVec<&str, 4> = SmallVec::new();
         for &fault in met {
             let Period { kind, parent, .. } = *self.causes.spans.get(fault);
             self.last_cost_at.entry(parent.unwrap_or(fault)).or_default();

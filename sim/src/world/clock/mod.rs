@@ -79,7 +79,7 @@ pub struct Clock {
     /// The reading of a frozen wall clock, in units since the Unix epoch.
     frozen: Option<i128>,
     boot_error: Option<BootError>,
-    faults: SmallVec<[ActiveFault; 2]>,
+    faults: SmallVec<ActiveFault, 2>,
     quiesced: bool,
 }
 

@@ -7,7 +7,7 @@ use super::choice::Choice;
 use super::stored_file::{SECTOR_BYTES, StoredFile};
 use crate::random::{Purpose, RandomSource};
 use bytes::Bytes;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::ops::Range;
 
 /// Damage to a sector that is being written.
@@ -38,7 +38,7 @@ pub(super) enum Part {
 }
 
 /// The parts of one change. They are sorted, so the size comes first if there is one.
-pub(super) type Parts = SmallVec<[Part; 4]>;
+pub(super) type Parts = SmallVec<Part, 4>;
 
 impl Part {
     /// The size that this part gives to the file, in bytes.
@@ -83,7 +83,7 @@ impl ContentChange {
         Self {
             operation,
             flush_failed: false,
-            parts: smallvec![part],
+            parts: SmallVec::from([part]),
             written: 0..0,
             old_length,
             data: Bytes::new(),

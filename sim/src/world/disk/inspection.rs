@@ -28,7 +28,7 @@ impl Disk {
     ///
     /// Each pending size or sector of a file doubles the number of states. If it has more than ten, only the
     /// states after each whole operation are examined, and a torn state is assumed to be possible too.
-    pub fn possible_contents(&self, path: &str) -> SmallVec<[RecordContent; 4]> {
+    pub fn possible_contents(&self, path: &str) -> SmallVec<RecordContent, 4> {
         let mut records = SmallVec::new();
         self.for_each_survivor(path, &mut |inode, forced_up_to| match inode {
             None => records.push(RecordContent::Absent),
@@ -168,7 +168,7 @@ impl Disk {
             return self.for_each_survivor_of_entry(self.entry_id(path), visit);
         }
         // Find the directories that the parent path could refer to, then look for the name in each.
-        let mut directories: SmallVec<[Option<InodeId>; 4]> = SmallVec::new();
+        let mut directories: SmallVec<Option<InodeId>, 4> = SmallVec::new();
         self.for_each_survivor(parent_path(path), &mut |inode, _| {
             let directory = inode.filter(|inode| self.is_directory(*inode));
             if !directories.contains(&directory) {
@@ -221,7 +221,7 @@ impl Disk {
         &self,
         inode: InodeId,
         forced_up_to: u64,
-        records: &mut SmallVec<[RecordContent; 4]>,
+        records: &mut SmallVec<RecordContent, 4>,
     ) {
         // A directory in place of the file is not a complete record.
         let Some(content) = &self.inodes[inode].file else { return records.push(RecordContent::Torn) };

@@ -16,7 +16,7 @@ struct Settlement {
     operation: u64,
 }
 
-type SettlementStack = SmallVec<[Settlement; 4]>;
+type SettlementStack = SmallVec<Settlement, 4>;
 
 impl Disk {
     /// The changes that a flush of this directory makes durable. On the `strict` profile, these are the
@@ -97,12 +97,12 @@ impl Disk {
     /// An inode must not end up with no name or with two. A rename away from this entry is therefore settled
     /// at its target too, and so is the chain of renames that brought an inode here.
     fn settle_entry(&mut self, entry: EntryId, operation: u64) {
-        let mut work = SettlementStack::from_slice(&[Settlement { entry, operation }]);
-        let mut touched: SmallVec<[EntryId; 4]> = SmallVec::new();
+        let mut work = SettlementStack::from([Settlement { entry, operation }]);
+        let mut touched: SmallVec<EntryId, 4> = SmallVec::new();
         while let Some(Settlement { entry, operation }) = work.pop() {
             let Some(Entry { changes, .. }) = self.entries.get(entry) else { continue };
             let settled_count = changes.iter().take_while(|other| **other <= operation).count();
-            let settled: SmallVec<[u64; 4]> = self.entries[entry].changes.drain(..settled_count).collect();
+            let settled: SmallVec<u64, 4> = self.entries[entry].changes.drain(..settled_count).collect();
             // The newest of these changes decides the durable state: it either fills the name or frees it.
             let Some(newest) = settled.last().map(|newest| self.name_changes[newest]) else { continue };
             if newest.to == Some(entry) {

@@ -28,7 +28,7 @@ pub(super) struct Entry {
     /// The inode on the medium.
     pub(super) durable: Option<InodeId>,
     /// The operations with pending changes to this entry, oldest first.
-    pub(super) changes: SmallVec<[u64; 2]>,
+    pub(super) changes: SmallVec<u64, 2>,
     /// Whether the disk's `CountFilter` accepts this name as a record file. [`Disk::counted_files`] counts
     /// such files to measure the size of a store.
     pub(super) is_counted: bool,

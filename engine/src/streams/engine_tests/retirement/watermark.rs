@@ -184,7 +184,7 @@ async fn a_record_without_an_issue_time_is_covered_up_to_its_expiry() {
     let mut node = after_admitting(&original).await;
     let path = record_path(&store_root(), record_of(&original));
     let frame::Frame { header, mut record } = frame::decode(&node.machine.content(&path).unwrap()).unwrap();
-    record.value.truncate(record.value.len() - postcard::to_allocvec(&NOW).unwrap().len());
+    record.value.truncate(record.value.len() - postcard::to_vec(&NOW).unwrap().len());
     node.machine.put(&path, &frame::encode(header.generation, header.durable, &record));
     node.restart().await;
     assert_eq!(node.verdict_when_issued(&original).await, "replay");

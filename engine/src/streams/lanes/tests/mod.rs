@@ -10,7 +10,6 @@ use crate::bugs::Bugs;
 use crate::streams::key::Class;
 use crate::streams::lanes::{LaneError, LanesConfig, Outbound, POOL_MAX_CHANNELS, TransferId};
 use smallvec::SmallVec;
-use smallvec::smallvec;
 
 fn config() -> LanesConfig {
     LanesConfig { pool_channels: 4, queue_max_frames: 1_000, bugs: Bugs::NONE }
@@ -19,7 +18,7 @@ fn config() -> LanesConfig {
 /// Queues `count` transfers of one frame each.
 fn push_single_frames(lanes: &mut Outbound<u32>, class: Class, count: u32) {
     for frame in 0..count {
-        lanes.push(class, smallvec![frame]).unwrap();
+        lanes.push(class, SmallVec::from([frame])).unwrap();
     }
 }
 
@@ -80,9 +79,9 @@ fn the_ninth_transfer_waits_for_the_first_even_if_later_ones_are_delivered() {
 #[test]
 fn frames_of_a_transfer_interleave_only_with_other_lanes() {
     let mut lanes = Outbound::new(config());
-    lanes.push(Class::Storage, smallvec![0, 1, 2]).unwrap();
-    lanes.push(Class::Storage, smallvec![3]).unwrap();
-    lanes.push(Class::E2e, smallvec![10]).unwrap();
+    lanes.push(Class::Storage, SmallVec::from([0, 1, 2])).unwrap();
+    lanes.push(Class::Storage, SmallVec::from([3])).unwrap();
+    lanes.push(Class::E2e, SmallVec::from([10])).unwrap();
     let sent: Vec<_> = std::iter::from_fn(|| lanes.next_frame())
         .map(|outgoing| (outgoing.frame, outgoing.is_first, outgoing.is_last))
         .collect();
@@ -126,20 +125,20 @@ fn a_class_stays_on_its_channel() {
 #[test]
 fn a_transfer_that_does_not_fit_the_queue_is_refused_whole() {
     let mut lanes = Outbound::new(LanesConfig { queue_max_frames: 3, ..config() });
-    lanes.push(Class::E2e, smallvec![1, 2]).unwrap();
+    lanes.push(Class::E2e, SmallVec::from([1, 2])).unwrap();
     let full = LaneError::QueueFull { class: Class::E2e, queued: 2, limit: 3, frames: 2 };
-    assert_eq!(lanes.push(Class::E2e, smallvec![3, 4]), Err(full));
+    assert_eq!(lanes.push(Class::E2e, SmallVec::from([3, 4])), Err(full));
     assert_eq!(lanes.push(Class::E2e, SmallVec::new()), Err(LaneError::Empty { class: Class::E2e }));
-    lanes.push(Class::E2e, smallvec![5]).unwrap();
+    lanes.push(Class::E2e, SmallVec::from([5])).unwrap();
     assert_eq!(lanes.queued_frames(Class::E2e), 3);
-    lanes.push(Class::Storage, smallvec![6]).unwrap();
+    lanes.push(Class::Storage, SmallVec::from([6])).unwrap();
 }
 
 #[test]
 fn close_returns_all_undelivered_transfers() {
     let mut lanes = Outbound::new(config());
     push_single_frames(&mut lanes, Class::Control, 3);
-    lanes.push(Class::Application, smallvec![1, 2]).unwrap();
+    lanes.push(Class::Application, SmallVec::from([1, 2])).unwrap();
     // Sends the three control transfers and the first of the two application frames.
     let sent: Vec<_> = (0..4).map(|_| lanes.next_frame().unwrap()).collect();
     // The second frame sent is control transfer 1.

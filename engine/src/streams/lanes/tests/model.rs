@@ -130,7 +130,7 @@ impl SchedulerAndModel {
     fn push(&mut self, class: Class, frames: u8) -> Result<(), TestCaseError> {
         let model = &mut self.models[class.index()];
         let number = model.transfer_lengths.len() as u64;
-        let content: SmallVec<[FramePosition; 1]> =
+        let content: SmallVec<FramePosition, 1> =
             (0..frames).map(|index| FramePosition { transfer: number, index }).collect();
         prop_assert_eq!(self.lanes.push(class, content), Ok(TransferId { class, number }));
         model.transfer_lengths.push(frames);

@@ -101,7 +101,7 @@ impl Table {
         let mut bytes = vec![0; ENTRY_COUNT.min(u64::from_ne_bytes(used) as usize) * ENTRY_BYTES];
         self.file.read_exact_at(&mut bytes, HEADER_BYTES as u64)?;
         let mut entries = Entries::default();
-        for (index, entry) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
+        for (index, entry) in bytes.as_chunks::<ENTRY_BYTES>().0.iter().enumerate() {
             let word = |position: usize| u64::from_ne_bytes(entry.as_chunks().0[position]);
             let Ok(owner @ 1..) = u32::try_from(word(0)) else { continue };
             let kind = word(1);

@@ -16,7 +16,7 @@ use groundhog_engine::streams::lanes::LanesConfig;
 use groundhog_engine::streams::link_local::{Epoch, ReferenceNamespace};
 use groundhog_engine::streams::transaction::TransactionId;
 use groundhog_engine::units::{Sequence, WallMs};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 /// Sends chunks of one byte that are at and just beyond each limit on time and length. In a node, the verifier
 /// refuses such times first.
@@ -72,10 +72,10 @@ pub fn of_lane_queues(auditor: Auditor) {
     let mut outbound = CheckedOutbound::new(config, /* window */ 1, auditor);
     for class in Class::ALL {
         for frames in [2, 2, 1, 1] {
-            outbound.push(class, smallvec![(); frames]);
+            outbound.push(class, smallvec::from_elem((), frames));
         }
         outbound.next_frame();
-        outbound.push(class, smallvec![()]);
+        outbound.push(class, SmallVec::from([()]));
     }
 }
 

@@ -25,7 +25,7 @@ struct LaneModel {
     /// the number of the one that the next frame belongs to.
     sent_transfers: u64,
     /// Sent transfers that are not acknowledged, oldest first.
-    in_flight: SmallVec<[u64; 2]>,
+    in_flight: SmallVec<u64, 2>,
     queued_frames: u32,
     /// Sent frames for which the receiver has not returned credit.
     uncredited_frames: u32,
@@ -70,7 +70,7 @@ impl<T> CheckedOutbound<T> {
     }
 
     /// Queues a transfer. Returns `None` if it is refused.
-    pub fn push(&mut self, class: Class, frames: SmallVec<[T; 1]>) -> Option<TransferId> {
+    pub fn push(&mut self, class: Class, frames: SmallVec<T, 1>) -> Option<TransferId> {
         let lane = &mut self.lanes[class.index()];
         let length = frames.len() as u32;
         let mut expected = None;

@@ -31,8 +31,8 @@ pub type UndoDigest = PerNode<Node>;
 
 /// Adds the hash of `value` to the digest, word by word. The order of the values therefore does not matter.
 fn add_hash(words: &mut [u64; 4], value: &[u8]) {
-    for (word, part) in words.iter_mut().zip(sha256(&[value]).chunks_exact(8)) {
-        *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
+    for (word, part) in words.iter_mut().zip(sha256(&[value]).as_chunks().0) {
+        *word = word.wrapping_add(u64::from_le_bytes(*part));
     }
 }
 

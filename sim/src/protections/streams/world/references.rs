@@ -9,7 +9,7 @@ use super::prelude::*;
 use super::signals::Answers;
 use crate::protections::streams::conformance::references::ResolverModel;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 /// A frame that the resolver holds back after a miss instead of dropping it. Only an injected bug does that.
 struct HeldFrame {
@@ -121,7 +121,7 @@ impl StreamsWorld<'_> {
         self.send_answers(path, answers);
         // Only an injected bug requests a missing delegation. The request travels like an answer.
         if let Some(request) = request {
-            self.send_answers(path, smallvec![request]);
+            self.send_answers(path, SmallVec::from([request]));
         }
         if references > 0 {
             self.record_link(node, LinkEvent::Resolved { frame, references });

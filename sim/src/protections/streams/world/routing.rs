@@ -38,7 +38,7 @@ impl StreamsWorld<'_> {
             let tag = FrameTag { chunk_index: is_chunked.then_some(index), ..tag };
             QueuedFrame { message: Some(message), bytes: bytes.clone(), tag }
         });
-        let frames: SmallVec<_> = frames.collect();
+        let frames: SmallVec<_, _> = frames.collect();
         // Only the sender has all chunks of a message, so it must not leave the choice of a holder to the ring.
         let is_chunked_mail = is_chunked && route == Route::Ring && self.is_mail(message);
         match route {
@@ -78,7 +78,7 @@ impl StreamsWorld<'_> {
 
     /// Queues a message for its next hop on the ring. There is none if the node knows no route, or if the
     /// message has already made the maximum number of hops (its hop budget).
-    fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<[QueuedFrame; 1]>) {
+    fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<QueuedFrame, 1>) {
         let QueuedFrame { message, tag: FrameTag { name, hops, .. }, .. } = frames[0];
         match self.next_hop(node, message, name.destination, hops) {
             Ok(next) => {

@@ -12,7 +12,7 @@ use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
 use crate::world::network::RETRY_NS;
 use groundhog_engine::streams::lanes::LanesConfig;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::collections::VecDeque;
 
 /// Frames that may wait in one lane of one connection before a message is refused as lane-full.
@@ -125,7 +125,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Queues a message and sends what its connection allows.
-    pub(super) fn queue_and_send(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
+    pub(super) fn queue_and_send(&mut self, direction: Direction, frames: SmallVec<QueuedFrame, 1>) {
         self.enqueue(direction, frames);
         self.send_ready_frames(direction);
     }
@@ -137,14 +137,14 @@ impl StreamsWorld<'_> {
             return self.record(&Event::ReplayMissed { node: direction.from });
         }
         for frame in batch {
-            self.enqueue(direction, smallvec![frame]);
+            self.enqueue(direction, SmallVec::from([frame]));
         }
         self.send_ready_frames(direction);
     }
 
     /// Puts the frames of one message into its lane. They all have the same message and name, so the first
     /// stands for all of them.
-    fn enqueue(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
+    fn enqueue(&mut self, direction: Direction, frames: SmallVec<QueuedFrame, 1>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
             return self.handle_unroutable(direction, &frames, cause);

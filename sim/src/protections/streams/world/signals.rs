@@ -27,7 +27,7 @@ pub(super) enum Notice {
 
 /// One answer for each delegation that a frame carried in full. Once the receiver has cached a delegation,
 /// later frames can carry only a reference to it.
-pub(super) type Answers = SmallVec<[ReferenceAnswer; 2]>;
+pub(super) type Answers = SmallVec<ReferenceAnswer, 2>;
 
 /// What a sender's lane gets back for one frame.
 pub(super) struct LaneProgress {

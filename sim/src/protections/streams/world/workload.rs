@@ -42,7 +42,7 @@ pub struct SignedMessage {
     pub(super) from: NodeId,
     pub(super) transaction: Transaction,
     /// The whole payload, or one frame per chunk.
-    pub(super) frames: SmallVec<[Bytes; 1]>,
+    pub(super) frames: SmallVec<Bytes, 1>,
     /// When the workload meant to send it. Latency is measured from this time.
     pub(super) intended_at: SimTime,
     /// Whether a frame of it has left its origin.

@@ -30,7 +30,7 @@ struct ResolutionSummary {
     /// The size of the table afterwards, or `None` if the frame did not reach a table.
     entries: Option<usize>,
     /// The receiver's answer to each inline delegation.
-    answers: SmallVec<[Answer; 2]>,
+    answers: SmallVec<Answer, 2>,
 }
 
 impl ResolutionSummary {

@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 pub struct Dependencies {
     /// The records by transition number. An entry stays until its result is released, abandoned or rolled
     /// back.
-    required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
+    required: FxHashMap<u64, SmallVec<RecordName, 1>>,
     /// The latest transition that retired each record. It matters only to results that were pending then.
     retired_by: FxHashMap<RecordName, u64>,
 }

@@ -11,7 +11,7 @@
 
 use super::window_model::Arrival;
 use crate::protections::streams::invariants::prelude::*;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
 const MAX_CANDIDATES: usize = 8;
@@ -54,7 +54,7 @@ pub(crate) struct Mismatch {
 
 pub(super) struct Candidates {
     /// Empty if the stream is no longer being checked, or if its record is damaged.
-    states: SmallVec<[Candidate; 1]>,
+    states: SmallVec<Candidate, 1>,
     /// Whether the record was damaged or misfiled when the node booted, so that any verdict is a violation.
     is_damaged: bool,
 }
@@ -77,7 +77,7 @@ impl Candidates {
 
     /// Starts from a stream that has admitted nothing.
     pub(super) fn new_stream() -> Self {
-        Self { states: smallvec![Candidate::default()], is_damaged: false }
+        Self { states: SmallVec::from([Candidate::default()]), is_damaged: false }
     }
 
     /// False after a mismatch, and after the stream has had too many candidates.
@@ -132,7 +132,7 @@ impl Candidates {
             return None;
         }
         let expected = self.states.first().map(|first| first.classify(arrival));
-        self.states.retain(|candidate| candidate.observe(arrival) == actual);
+        self.states.retain_mut(|candidate| candidate.observe(arrival) == actual);
         // A damaged record, too, is reported only for its first verdict.
         self.is_damaged = false;
         self.states.is_empty().then_some(Mismatch { sequence: arrival.sequence, actual, expected })
@@ -156,7 +156,7 @@ impl Candidates {
             }
         }
         if self.states.len() > MAX_CANDIDATES {
-            self.states = smallvec![];
+            self.states = SmallVec::new();
         }
     }
 }

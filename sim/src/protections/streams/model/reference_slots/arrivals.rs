@@ -35,10 +35,10 @@ pub(super) struct PendingArrival {
     introducer: Introducer,
     /// Other introducers that the stream may have been charged to at the arrival or since. If this arrival continues
     /// the stream, it prolongs their charge instead of adding to its own introducer's.
-    also_charged: SmallVec<[Introducer; 1]>,
+    also_charged: SmallVec<Introducer, 1>,
     /// Introducers of identical copies that were already answered. Such an answer may have belonged to this
     /// copy.
-    duplicates_from: SmallVec<[Introducer; 1]>,
+    duplicates_from: SmallVec<Introducer, 1>,
     /// The transaction's spent time.
     spent: WallMs,
     /// The node's clock at the arrival.
@@ -82,7 +82,7 @@ impl ReferenceSlots {
         let state = &mut self.streams[stream];
         let known = state.charge.map(|(introducer, _)| introducer);
         let possible = state.possible_introducers.iter().copied().filter(|other| Some(*other) != known);
-        let also_charged: SmallVec<[Introducer; 1]> =
+        let also_charged: SmallVec<Introducer, 1> =
             possible.chain(known).filter(|other| *other != introducer).collect();
         for candidate in [introducer].iter().chain(&also_charged) {
             *self.pending_counts.entry(*candidate).or_default() += 1;
@@ -139,11 +139,7 @@ impl ReferenceSlots {
     /// Returns the other introducers that delivered a copy identical to the `answered` one. The answer may
     /// belong to any of these copies, so those that are still pending get the introducer of `answered` as a
     /// candidate.
-    fn note_identical_copies(
-        &mut self,
-        stream: usize,
-        answered: &PendingArrival,
-    ) -> SmallVec<[Introducer; 1]> {
+    fn note_identical_copies(&mut self, stream: usize, answered: &PendingArrival) -> SmallVec<Introducer, 1> {
         let mut copy_introducers = answered.duplicates_from.clone();
         for other in &mut self.streams[stream].pending {
             if other.copy == answered.copy && other.introducer != answered.introducer {

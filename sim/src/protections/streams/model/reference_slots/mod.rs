@@ -52,7 +52,7 @@ struct StreamCharge {
     /// Its key in the set of certainly charged streams.
     certain_key: Option<WallMs>,
     /// Its arrivals that have no answer yet.
-    pending: SmallVec<[PendingArrival; 1]>,
+    pending: SmallVec<PendingArrival, 1>,
     /// The latest spent time among admissions that were answered while others were pending. Within a batch,
     /// the stream's first admission can be answered after later ones, and must then include their spent time.
     spent_answered_early: Option<WallMs>,

@@ -70,7 +70,7 @@ struct TrackedFrame {
     /// The oracle's prediction. `None` if the run does not check `streams/verification`.
     expected: Option<Expected>,
     /// The frames that the engine passed on.
-    forwarded: OnceLock<SmallVec<[Bytes; 1]>>,
+    forwarded: OnceLock<SmallVec<Bytes, 1>>,
 }
 
 impl TrackedFrame {
@@ -165,7 +165,7 @@ impl SimLane<'_> {
     /// Queues the payloads that the engine forwards for one frame. It may forward a frame only once.
     fn relay(&self, frame: &TrackedFrame, payloads: &[Payload]) {
         let Process { node, life, .. } = *self.process;
-        let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
+        let frames: SmallVec<Bytes, 1> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
         self.process.pipeline_auditor.require(is_first, "a frame was forwarded twice");
         self.process.if_alive(|world| {
