@@ -114,6 +114,7 @@ pub trait Machine: Send + Sync + 'static {
     }
     /// Reports an event of the record store or group commit, which protections share, to an observer such as
     /// the simulator. The default ignores it.
+    #[doc(hidden)]
     fn observe(&self, _: CommitEvent<'_>) {}
     /// Whether the report of a failed batch needs the digest of the tables, which reads all their `records`.
     /// Otherwise it has [`observe::NO_STATE_DIGEST`]. `failed_batches` counts the failures since the open.

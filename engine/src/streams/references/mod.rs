@@ -37,9 +37,9 @@ mod sent;
 mod tests;
 
 pub use frame::FrameError;
-pub use received::{Miss, ReceivedReferences};
+pub use received::{Miss, ReceivedReferences, ReceiverCounters};
 pub use resolver::{Resolution, Resolver};
-pub use sent::SentReferences;
+pub use sent::{SenderCounters, SentReferences};
 
 use super::transaction::{DELEGATION_MAX_BYTES, put_delegation};
 use crate::identity::delegation::Delegation;
