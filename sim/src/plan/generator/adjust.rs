@@ -7,7 +7,7 @@ use super::{Draft, Span};
 use crate::plan::keys::example_value;
 use crate::plan::keys::properties::Topology;
 use crate::plan::series::Series;
-use crate::plan::{Adjustment, Dice, Draw, Key, Scenario, Section};
+use crate::plan::{Adjustment, Dice, Draw, Key, Notation, Scenario, Section};
 use std::sync::PoisonError;
 
 /// The remedy for anything that does not fit into the period with faults.
@@ -136,8 +136,10 @@ impl Draft {
         for key in self.scenario.protection.vocabulary().keys().filter(|key| paths.contains(&key.path)) {
             let distribution = self.scenario.distribution(key);
             let requested = largest_magnitude(&distribution);
-            // A key that is set to 0 asks for nothing, so having no effect is what was requested.
-            if requested != 0 && distribution != Draw::Fixed(key.default) && !self.script.source.uses(key) {
+            // A number that is set to 0 asks for nothing, so having no effect is what was requested.
+            let asks_for_something = requested != 0 || matches!(key.notation, Notation::Words(_));
+            if asks_for_something && distribution != Draw::Fixed(key.default) && !self.script.source.uses(key)
+            {
                 self.record(Adjustment::new(key.path, requested, None, remedy));
             }
         }
