@@ -48,9 +48,7 @@ impl TimeFormat {
 
 fn from_parts(mut parts: BrokenDownTime) -> Result<(i64, Form), jiff::Error> {
     if let Ok(time) = parts.to_timestamp() {
-        // The timestamp of `%s%.f` lacks its fraction.
-        let fraction_ns = parts.timestamp().and(parts.subsec_nanosecond()).unwrap_or(0);
-        return Ok((time.as_microsecond() + i64::from(fraction_ns / 1_000), Form::Absolute));
+        return Ok((time.as_microsecond(), Form::Absolute));
     }
     let mut form = Form::WithoutZone;
     if parts.year().or(parts.iso_week_year()).is_none() {
