@@ -15,6 +15,7 @@ use groundhog_sim::internal::plan::keys::{TIME, TRAFFIC};
 use groundhog_sim::internal::plan::script::{Role, ScriptEntry};
 use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
+use groundhog_sim::units::SimTime;
 
 /// The most messages that a run is lengthened to. Only the user can ask for more.
 const MAX_MESSAGES: f64 = 400_000.0;
@@ -101,6 +102,13 @@ impl Lengths {
             && self.warmup_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs()
             && self.duration_ms <= TRAFFIC.duration_ms.range.end().unsigned_abs()
     }
+}
+
+/// When a run of steady traffic has settled.
+pub fn end_of_run(scenario: &Scenario) -> SimTime {
+    let load = Load::of(scenario);
+    let end_ms = load.value(&TRAFFIC.start_ms) + Lengths::of(&load).whole_ms() + load.value(&TIME.settle_ms);
+    SimTime((end_ms * 1e6) as u64)
 }
 
 /// The cycles that can refuse messages, and that one play of a log is too short for.

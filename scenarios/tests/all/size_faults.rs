@@ -287,7 +287,7 @@ fn of_two_busy_resources_the_one_whose_relief_helps_is_the_bottleneck() {
 fn the_starter_registry_accepts_all_of_a_large_burst() {
     // Authentication reorders the messages, so a change of certificate would invalidate some.
     let burst = "load.bursts=1 load.messages=1500 load.every_us=100 registry.authentication_ms=5 traffic.duration_ms=1s";
-    run_with_load("run steady-registry --require refused{at=..1h}==0", burst, exit::SUCCESS);
+    run_with_load("run steady-registry --require refused{at=..7s}==0", burst, exit::SUCCESS);
 }
 
 #[test]

@@ -300,7 +300,7 @@ fn a_journal_serves_on_a_disk_that_has_no_room_to_grow_for_large_batches() {
     // Batches of about 30 records would make a compaction leave three times the room.
     let settings = "guard.store=journal guard.journal_spare_bytes=32k machines.disk_capacity_bytes=100k machines.flush_us=50ms \
                     traffic.senders=40 traffic.rate_per_s=600 traffic.duration_ms=1s";
-    run("run steady-guard --require undelivered{at=..1h}==0", settings, exit::SUCCESS);
+    run("run steady-guard --require undelivered{at=..8s}==0", settings, exit::SUCCESS);
 }
 
 #[test]

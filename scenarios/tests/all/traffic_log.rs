@@ -213,7 +213,7 @@ fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
         "steady-registry --set registry.max_entries=20000 --set registry.certificate_messages=3",
         "steady-receipts --set receipts.introductions_per_s=1000",
     ] {
-        run_on_shared_nodes(scenario, "--require undelivered{at=..1h}==0", exit::SUCCESS);
+        run_on_shared_nodes(scenario, "--require undelivered{at=..25s}==0", exit::SUCCESS);
     }
 }
 

@@ -1,16 +1,13 @@
 //! Decides which seeds of a target must meet the requirements of its file, and whether they can show that.
 
 use super::Target;
-use crate::input::steady_state::Lengths;
 use crate::input::{invented_senders, steady_state, traffic_log};
 use crate::process::print::text;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
 use groundhog_reports::internal::one_line;
 use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::SimTime;
 use std::slice::from_ref;
 
 /// Swarm testing would otherwise leave hardly a seed of a nightly run as its scenario describes it.
@@ -68,13 +65,10 @@ impl Target {
         if traffic_log::is_doubtful(scenario) {
             return Some(traffic_log::OBJECTION.to_owned());
         }
-        // A period that outlasts the traffic asks about a time that was not simulated.
+        // A period that outlasts the run asks about a time that was not simulated.
         let mut check = check.clone();
         if let Some(metric) = &mut check.column.scoped {
-            let Lengths { warmup_ms, duration_ms } = Lengths::of(&Load::of(scenario));
-            metric
-                .scope
-                .open_if_after(SimTime(warmup_ms.saturating_add(duration_ms).saturating_mul(1_000_000)));
+            metric.scope.open_if_after(steady_state::end_of_run(scenario));
         }
         if check.column.has_fixed_period() {
             return None;
