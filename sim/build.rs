@@ -3,8 +3,9 @@
 //! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
 const HEADER: &str = "src/external/preload/preload.h";
-const SOURCES: [&str; 8] = [
+const SOURCES: [&str; 9] = [
     "src/external/preload/clock/aliases.c",
+    "src/external/preload/clock/frequency.c",
     "src/external/preload/clock/shared.c",
     "src/external/preload/clock/spins.c",
     "src/external/preload/clock/time.c",

@@ -37,6 +37,16 @@ fn a_race_within_one_process_is_found_and_seeds_repeat() {
 
 #[test]
 #[ignore = "needs strace and node"]
+fn a_contended_lock_in_the_runtime_takes_no_simulated_time() {
+    // Its threads meet at a lock in about every second run.
+    let project = project(BY_LOG);
+    for _ in 0..5 {
+        project.assert_run(&format!("{RUN} --check {SERVICE}"), exit::SUCCESS, "PASSED");
+    }
+}
+
+#[test]
+#[ignore = "needs strace and node"]
 fn only_the_log_tells_a_cached_answer_from_an_act() {
     let run = format!("{RUN} --no-shrink {SERVICE} caches");
     let verbose = format!("{RUN} -v --no-shrink {SERVICE} caches");
