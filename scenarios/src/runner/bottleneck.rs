@@ -101,7 +101,7 @@ fn most_helpful(original: &Metrics, repeats: &[Repeat]) -> Option<Resource> {
     }
     // All repeats that keep up deliver the same, so their latency ranks them.
     let merit = |repeat: &Repeat| {
-        let median_ns = repeat.metrics.latency_of_delivered(50).filter(|_| ends_overload(repeat));
+        let median_ns = repeat.metrics.latency_of_delivered(500).filter(|_| ends_overload(repeat));
         let merit = median_ns.map_or(repeat.gain, |ns| 1.0 / ns as f64);
         let lead = if repeat.resource == Resource::LaneWindow { CLEAR_GAIN } else { 1.0 };
         // Shorter links lower every latency, but are the hardest to get. So they come last.

@@ -145,6 +145,16 @@ fn an_excerpt_has_the_period_with_the_most_bytes_and_names_the_command_that_conf
 }
 
 #[test]
+fn a_short_pause_for_the_records_that_expire_in_a_gap_is_no_overload() {
+    let rows = (0..MESSAGES).map(|index| format!("{},s{}\n", index * 60, index % 3_000));
+    let late_rows = (0..10_000).map(|second| format!("{},s0\n", 2 * HOUR_MS + second * 1_000));
+    let folder =
+        Folder::with("log.csv", format!("time_ms,sender\n{}", String::from_iter(rows.chain(late_rows))));
+    let table = size(&folder, "steady-guard --set guard.max_dormant_peers=0 --set machines.metadata_us=250");
+    assert!(table["excerpt"].is_object() && table["max_ns"].as_u64() > Some(500_000_000), "{table}");
+}
+
+#[test]
 fn a_log_that_overloads_a_link_with_large_messages_is_played_whole() {
     let options = "steady-registry --set links.bandwidth_bytes_per_s=40kB --set registry.valid_for_s=60";
     let table = size(&log_with_large_period(30_000..30_200, 60_000), options);

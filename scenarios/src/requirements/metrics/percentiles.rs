@@ -67,10 +67,10 @@ impl Metrics {
     }
 
     /// A percentile in nanoseconds of only the delivered messages, if there are any.
-    pub fn latency_of_delivered(&self, percent: u32) -> Option<u64> {
+    pub fn latency_of_delivered(&self, per_mille: u32) -> Option<u64> {
         // All percentiles have the same samples.
         let PercentileSamples { delivered, .. } = self.measurement("p50")?.samples.as_ref()?;
-        percentile(delivered, 0, percent * MAXIMUM / 100).map(|ns| ns as u64)
+        percentile(delivered, 0, per_mille * MAXIMUM / 1_000).map(|ns| ns as u64)
     }
 
     /// Narrows the range of a percentile or a maximum from a bucket of its histogram to the exact latency.

@@ -31,7 +31,7 @@ pub fn service_of_excerpt(present: Option<&Runs>, recommended: &Runs) -> (Servic
     let mut text = " In the busiest parts of the log, ".to_owned();
     text.extend(present.map(|runs| format!("the present limits {}, and ", losses(runs))));
     text += &format!("the recommended values {}.", losses(recommended));
-    let max_ns = recommended.metrics.latency_of_delivered(100);
+    let max_ns = recommended.metrics.latency_of_delivered(1_000);
     text.extend(max_ns.map(|ns| format!(" The slowest message there takes {}.", duration(ns))));
     (Service { max_ns, ..Service::default() }, text)
 }
@@ -53,7 +53,7 @@ pub fn service(present: Option<&Runs>, recommended: &Runs) -> (Service, String) 
     let present_percent = present.map(|runs| loss_at("present limits", runs));
     let values = if present.is_some() { "recommended values" } else { "present and the recommended values" };
     let undelivered_percent = Some(loss_at(values, recommended));
-    let latencies_ns = [50, 99, 100].map(|percent| recommended.metrics.latency_of_delivered(percent));
+    let latencies_ns = [500, 990, 1_000].map(|per_mille| recommended.metrics.latency_of_delivered(per_mille));
     if let [Some(p50), Some(p99), Some(max)] = latencies_ns.map(|ns| ns.map(duration)) {
         let doubt =
             if recommended.metrics.shares_nodes { ", or more, because senders share nodes" } else { "" };

@@ -42,7 +42,10 @@ const MAX_BUSY_SHARE: f64 = 0.5;
 const QUEUE_MARGIN: u64 = 2;
 
 /// A higher latency may come from an overload that goes on for longer than any window.
-const MAX_LATENCY_NS: u64 = 500_000_000;
+const MAX_P99_9_NS: u64 = 500_000_000;
+
+/// A few messages may wait longer. After a gap, a node removes at once all the records that have expired in it.
+const MAX_LATENCY_NS: u64 = 2_000_000_000;
 
 /// A run must fill a table to this share of its computed peak. The headroom then covers all of that peak.
 const MIN_SHARE_OF_PEAK: f64 = 0.9;
@@ -119,7 +122,9 @@ impl Excerpt {
         });
         // A raised lifetime would need other periods.
         let keeps_lifetimes = limits.iter().all(|limit| limit.lost_share <= 0.0);
-        let is_prompt = metrics.latency_of_delivered(100).is_some_and(|ns| ns <= MAX_LATENCY_NS);
+        let is_within =
+            |per_mille, max_ns| metrics.latency_of_delivered(per_mille).is_some_and(|ns| ns <= max_ns);
+        let is_prompt = is_within(999, MAX_P99_9_NS) && is_within(1_000, MAX_LATENCY_NS);
         let has_room = queues(limits)
             .all(|queue| queue.present.is_none_or(|room| QUEUE_MARGIN * queue.needed() <= room));
         fills_table && keeps_lifetimes && is_prompt && has_room && advice::holds_full_tables(limits, scenario)
