@@ -37,10 +37,8 @@ const ENTRIES_INTRODUCTION: &str = "\
 # Entries of scripts and plans
 
 Each `[[script]]` of a scenario has `do`, which names its kind, and the fields of that kind. [The rules of a script](../incidents.md#rules-of-a-script) cover
-nodes and times. `groundhog explain KIND` prints one kind.
-
-The actions and faults of a [plan](plan.md) have the same fields and defaults, as plain numbers and single nodes. `{...}` holds the
-fields that are specific to a kind. A plan gives a fault's time or step in the object `at`.
+nodes and times. `groundhog explain KIND` prints one kind, and its form in a [plan](plan.md). A plan has the same fields and defaults, as plain
+numbers and single nodes, and gives a fault's time or step in the object `at`.
 
 The description of a kind only names these common fields. In a script, every kind with `at_us` also has `repeat` (default 1) and `repeat_every_us`
 (default 1 s).
@@ -182,13 +180,12 @@ fn describe_kinds(family: &[&EntryKind], common_names: &[String]) -> String {
         names => format!("Common fields: {}.", names.join(", ")),
     };
     if let [kind] = family {
-        let plan_form = entries::describe_plan_form(kind);
-        let text = format!("{} In a plan: {plan_form}. {common_fields}", kind.about);
+        let text = format!("{} {common_fields}", kind.about);
         return format!("\n{}\n", text.trim_end());
     }
-    let mut table = header(&["`do`", "Meaning", "In a plan"]);
+    let mut table = header(&["`do`", "Meaning"]);
     for kind in family {
-        table += &row(&[&format!("**`{}`**", kind.name), &kind.about, &entries::describe_plan_form(kind)]);
+        table += &row(&[&format!("**`{}`**", kind.name), &kind.about]);
     }
     if common_fields.is_empty() { table } else { format!("{table}\n{common_fields}\n") }
 }
