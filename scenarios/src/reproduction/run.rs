@@ -122,6 +122,9 @@ impl Arguments {
         }
         let is_single_run = self.is_single_run(&targets);
         for target in &mut targets {
+            if target.swarm && target.pristine {
+                target.requirements.waive();
+            }
             target.note_unchecked_requirements(&self.require);
             target.check_requirements(if is_single_run { &self.require } else { &[] });
             target.scoped_metrics = Requirement::scoped_metrics(&self.require);

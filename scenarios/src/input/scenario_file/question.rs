@@ -43,6 +43,11 @@ pub struct FileRequirements {
 }
 
 impl FileRequirements {
+    /// Stops checking the requirements of a built-in scenario, which hold only for its own settings.
+    pub fn waive(&mut self) {
+        self.waived.append(&mut self.of_each_seed);
+    }
+
     /// Also reports errors in the rest of `[question]`.
     pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
         let parse = |text: &str| match Requirement::parse(text)? {

@@ -39,7 +39,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
         target.requirements.of_question.clear();
         if !target.pristine && settings.iter().all(|setting| setting.key != scenario_file::question::REQUIRE)
         {
-            target.requirements.waived = std::mem::take(&mut target.requirements.of_each_seed);
+            target.requirements.waive();
         }
         targets.push(target);
     }

@@ -138,6 +138,14 @@ fn a_nightly_run_checks_requirements_in_its_shards_and_knows_the_misses_of_an_ol
 }
 
 #[test]
+fn swarm_testing_waives_the_requirements_of_a_built_in_scenario() {
+    let output = crate::common::groundhog(&["run", "custody-stall-reset", "--swarm", "--json"]);
+    let notes = crate::common::stderr(&output);
+    assert_eq!(output.status.code(), Some(exit::SUCCESS), "{notes}");
+    assert!(notes.contains("mail-in-custody>=100% is not checked"), "{notes}");
+}
+
+#[test]
 fn run_says_which_requirements_it_did_not_check() {
     let scenario = with_random_partition(
         "require = 'offered==0'\nquestion.require = 'delivered==0'\ncrashes.at_time = 1",
