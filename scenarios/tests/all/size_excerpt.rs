@@ -94,17 +94,21 @@ fn log_with_uploads(random: &mut ChaCha8Rng) -> Folder {
 
 /// Sizes a log with uploads for a slow machine, and plays all of it with the advice and with each alternative.
 fn assert_advice_holds_on_a_slow_machine(seed: u64) {
-    let scenario = [
-        "steady-guard",
-        "steady-registry --set registry.valid_for_s=60",
-        "steady-receipts",
-        "steady-streams --set config.quota_bytes_per_s=100000 --set config.quota_byte_burst=1000000",
+    // A guard has no handler.
+    let (scenario, slow_handler) = [
+        ("steady-guard", "machines.admission_ns=5ms"),
+        ("steady-registry --set registry.valid_for_s=60", "registry.handler_ms=30"),
+        ("steady-receipts", "receipts.handler_ms=30"),
+        (
+            "steady-streams --set config.quota_bytes_per_s=100000 --set config.quota_byte_burst=1000000",
+            "machines.handler_ns=30ms",
+        ),
     ][seed as usize % 4];
     let slowness = [
         "links.bandwidth_bytes_per_s=40kB",
         "links.bandwidth_bytes_per_s=20MB",
         "machines.flush_us=20ms",
-        "machines.handler_ns=30ms",
+        slow_handler,
         "machines.hash_kib_ns=500us",
     ][seed as usize % 5];
     let options = format!("{scenario} --set {slowness}");

@@ -178,7 +178,7 @@ const CUSTODY_DAYS: f64 = 7.0 + 606.0 / SECONDS_PER_DAY;
 #[test]
 fn custody_needs_an_entry_for_each_mail_lost_in_seven_days() {
     let actual = Vec::from_iter(
-        run_size(
+        run_as_shipped(
             "custody-entries --by mail.lost_per_day=5,10 --vary config.custody_entries=35,36,70,71 --seeds 1",
         )
         .iter()
@@ -189,7 +189,7 @@ fn custody_needs_an_entry_for_each_mail_lost_in_seven_days() {
 
 #[test]
 fn custody_stalls_from_9_13_lost_mails_a_day_after_64_of_them() {
-    let search = &run_size("custody-loss-rate --vary mail.lost_per_day=9.13,9.14,16 --seeds 1")[0];
+    let search = &run_as_shipped("custody-loss-rate --vary mail.lost_per_day=9.13,9.14,16 --seeds 1")[0];
     assert_within(0.1, last_good(search), 64.0 / CUSTODY_DAYS);
     // The 64th mail fills custody, 63 intervals after the first.
     assert_within(1.0, trial_metrics(search, "custody-stalls.start")[2], 63.0 / 16.0 * SECONDS_PER_DAY * 1e9);
@@ -280,7 +280,7 @@ fn every_send_during_a_partition_holds_a_wait() {
 
 #[test]
 fn every_mail_that_a_stalled_application_has_not_taken_holds_an_entry() {
-    let search = &run_size("custody-backlog --vary config.custody_entries=63,64 --seeds 1")[0];
+    let search = &run_as_shipped("custody-backlog --vary config.custody_entries=63,64 --seeds 1")[0];
     // The inbox keeps only 64 of the 4 x 30 mails.
     assert_eq!(search["last_good"], 64);
     assert_eq!(trial_metrics(search, "losses"), [56.0; 2]);
@@ -288,7 +288,7 @@ fn every_mail_that_a_stalled_application_has_not_taken_holds_an_entry() {
 
 #[test]
 fn a_carrier_needs_room_for_all_mail_of_a_long_absence() {
-    let search = &run_size("mail-absence --set mail.bytes=16 --vary mail.carrier_bytes=34559,34560")[0];
+    let search = &run_as_shipped("mail-absence --set mail.bytes=16 --vary mail.carrier_bytes=34559,34560")[0];
     assert_eq!(search["last_good"], 48 * (16 + 704));
     // The longer run changes nothing about the absence.
     assert!(search["notes"][0].as_str().is_some_and(|note| note.contains("time.chaos_ms")), "{search}");
@@ -297,7 +297,7 @@ fn a_carrier_needs_room_for_all_mail_of_a_long_absence() {
 
 #[test]
 fn an_absence_may_not_outlast_the_lifetime_of_mail() {
-    let search = &run_size("mail-absence --set mail.lifetime_ms=3d --vary mail.away_ms=71h,73h")[0];
+    let search = &run_as_shipped("mail-absence --set mail.lifetime_ms=3d --vary mail.away_ms=71h,73h")[0];
     assert_eq!(search["last_good"], 71 * 3_600_000);
 }
 
@@ -307,7 +307,7 @@ fn an_absence_meets_the_most_lost_mail_and_does_not_lose_its_own() {
                     --set mail.absences=1";
     let question = "custody-entries --by mail.lost_per_day=3 --vary config.custody_entries=59,62 --seeds 1";
     // Three lost mails a day hold 22 entries, and an absence needs 40 more.
-    assert_eq!(run_size(&format!("{question} {absences}"))[0]["last_good"], 62);
+    assert_eq!(run_as_shipped(&format!("{question} {absences}"))[0]["last_good"], 62);
 }
 
 #[test]

@@ -8,7 +8,10 @@ use std::process::Output;
 /// default, so that the expected answers are exact.
 #[track_caller]
 fn run(command: &str, settings: &str, code: i32) -> Output {
-    let settings = ["traffic.arrivals=constant"].into_iter().chain(settings.split_whitespace());
+    // The questions about custody have no steady traffic.
+    let arrivals =
+        if command.starts_with("size custody-") { None } else { Some("traffic.arrivals=constant") };
+    let settings = arrivals.into_iter().chain(settings.split_whitespace());
     let settings = settings.flat_map(|setting| ["--set", setting]);
     let output = groundhog(&Vec::from_iter(command.split_whitespace().chain(settings)));
     assert_eq!(output.status.code(), Some(code), "{command}: {}{}", stdout(&output), stderr(&output));

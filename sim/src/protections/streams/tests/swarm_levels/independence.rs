@@ -32,9 +32,16 @@ fn plan_at_level(kind: Kind, level: Level, seed: u64) -> Plan {
     generate_with_levels(&scenario_of(kind), seed, |_| single_level(kind, level))
 }
 
-/// Clears the ids, which shift when a fault is added.
+/// Clears the ids, which shift when a fault is added. A trigger can hold that of an earlier crash.
 fn without_ids(faults: &[Fault]) -> Vec<Fault> {
-    faults.iter().map(|fault| Fault { id: FaultId(0), ..fault.clone() }).collect()
+    let mut faults = faults.to_vec();
+    for fault in &mut faults {
+        fault.id = FaultId(0);
+        if let Some(earlier_crash) = fault.trigger.as_mut().and_then(|trigger| trigger.after.as_mut()) {
+            *earlier_crash = FaultId(0);
+        }
+    }
+    faults
 }
 
 /// The actions that `selects` accepts, with their ids cleared.
