@@ -140,7 +140,7 @@ fn is_expansion(value: &str) -> bool {
 /// The password of a URL whose scheme is `name`, or of a data source name whose user is `name`.
 fn login_password(name: &str, rest: &str) -> Option<NamedRange> {
     if rest.starts_with("://") {
-        return Some((SecretName::password_of(name)?, url_password(rest)?));
+        return Some((SecretName::password_of(name)?, url_token(rest).or_else(|| url_password(rest))?));
     }
     // As in `user:password@tcp(host)/database` and `user:password@host:5432`.
     let (password, address) = rest.strip_prefix(':')?.split(char::is_whitespace).next()?.rsplit_once('@')?;
@@ -180,6 +180,16 @@ fn named_value(name: &str, rest: &str, ends: &str) -> Option<NamedRange> {
 fn length_until(text: &str, is_end: impl Fn(char) -> bool) -> usize {
     let mut ends = text.match_indices(is_end).map(|(index, _)| index);
     ends.find(|index| !text[..*index].ends_with('\\')).unwrap_or(text.len())
+}
+
+/// A token that takes the place of the user in a URL without its scheme, such as `://token@host`.
+fn url_token(text: &str) -> Option<Range<usize>> {
+    const MIN_TOKEN_BYTES: usize = 16;
+    let start = "://".len();
+    let (login, _) = text[start..].split(['/', '?', ' ']).next()?.rsplit_once('@')?;
+    // Some services want a colon, or a fixed word as the password.
+    let token = login.trim_end_matches("x-oauth-basic").trim_end_matches(':');
+    (token.len() >= MIN_TOKEN_BYTES && !token.contains(':')).then_some(start..start + token.len())
 }
 
 /// The password in a URL without its scheme, such as `://user:password@host`.

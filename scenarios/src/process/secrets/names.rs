@@ -8,7 +8,7 @@ const SECRET_ENDINGS: &str = "SECRET TOKEN CREDENTIAL AUTHORIZATION APIKEY SECRE
 
 /// These also end harmless words, so they must be a whole word.
 const PASSWORD_WORDS: &str = "PASS PW PWD";
-const SECRET_WORDS: &str = "AUTH KEY";
+const SECRET_WORDS: &str = "AUTH KEY PAT JWT";
 
 /// Before the word for a secret, these make a name harmless, as in `--no-auth`.
 const HARMLESS_BEFORE: &str = "NO MAX MIN NUM";

@@ -20,6 +20,12 @@ fn secrets_are_found_in_every_usual_form_and_nowhere_else() {
         ("-- app --signingKeyOld a123 --password -v", "SIGNINGKEYOLD=a123,PASSWORD=-v"),
         ("-- app 'Uid=u;Pwd=a b;X=1' 'Uid=u;PWD={c;d}'", "PASSWORD=a b,PASSWORD_2=c;d"),
         ("-- env 'DSN=u:a@b@tcp(db)/d' app u:c@db:5432", "DB_PASSWORD=a@b,DB_PASSWORD_2=c"),
+        (
+            "-- env GH_PAT=a123 app https://ghp_0123456789abc@h/r",
+            "GH_PAT=a123,HTTPS_PASSWORD=ghp_0123456789abc",
+        ),
+        ("-- app http://sk_test_012345678:@h", "HTTP_PASSWORD=sk_test_012345678"),
+        ("-- app pg://a_very_long_user_name:a@h", "PG_PASSWORD=a"),
         ("-- app 'x password=$ecret'", "PASSWORD=$ecret"),
         (r#"-- bash -euc "PASS='\$a' KEY=b123\$(cat f --token c123)""#, "PASS=$a,KEY=b123,TOKEN=c123"),
         ("-- app --no-auth a123 --idempotency-key a123 --bypass a123 --key Cargo.toml TOKEN=", ""),
