@@ -104,11 +104,15 @@ impl Lengths {
     }
 }
 
-/// When a run of steady traffic has settled.
-pub fn end_of_run(scenario: &Scenario) -> SimTime {
+/// A period that outlasts the run asks about a time that was not simulated, as one without an end does.
+pub fn without_late_end(check: &Check, scenario: &Scenario) -> Check {
     let load = Load::of(scenario);
     let end_ms = load.value(&TRAFFIC.start_ms) + Lengths::of(&load).whole_ms() + load.value(&TIME.settle_ms);
-    SimTime((end_ms * 1e6) as u64)
+    let mut check = check.clone();
+    if let Some(metric) = &mut check.column.scoped {
+        metric.scope.open_if_after(SimTime((end_ms * 1e6) as u64));
+    }
+    check
 }
 
 /// The cycles that can refuse messages, and that one play of a log is too short for.
@@ -371,6 +375,7 @@ pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics
     let mut needed = given;
     let mut settings = Vec::new();
     let mut descriptions = Vec::new();
+    let checks = Vec::from_iter(checks.iter().map(|check| without_late_end(check, scenario)));
     for cycle in load.cycles() {
         for check in checks.iter().filter(|check| is_at_risk(check, &cycle)) {
             let covering = given.covering(&cycle, check, load.scenario());

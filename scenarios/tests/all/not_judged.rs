@@ -73,6 +73,14 @@ fn a_run_that_ends_before_the_steady_state_judges_only_its_own_period() {
 }
 
 #[test]
+fn a_search_does_not_take_a_short_run_for_a_period_that_outlasts_it() {
+    let search =
+        "size steady-registry --set traffic.rate_per_s=20 --vary registry.max_entries=9000,9001 --long-run 0";
+    let line = format!("{search} --require undelivered{{at=..1h}}==0");
+    scripted("").assert_prints(&line, INCOMPLETE, "the expiry of ids takes");
+}
+
+#[test]
 fn a_miss_outranks_a_requirement_that_is_not_judged() {
     let folder = scripted("");
     folder.run(&format!("{FILLING} --require undelivered==0 --require p50<1us --out out"), METRIC_MISSED);

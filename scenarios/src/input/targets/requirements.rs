@@ -65,11 +65,7 @@ impl Target {
         if traffic_log::is_doubtful(scenario) {
             return Some(traffic_log::OBJECTION.to_owned());
         }
-        // A period that outlasts the run asks about a time that was not simulated.
-        let mut check = check.clone();
-        if let Some(metric) = &mut check.column.scoped {
-            metric.scope.open_if_after(steady_state::end_of_run(scenario));
-        }
+        let check = steady_state::without_late_end(check, scenario);
         if check.column.has_fixed_period() {
             return None;
         }
