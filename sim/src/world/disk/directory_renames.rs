@@ -36,6 +36,10 @@ impl Disk {
         Ok(DiskAnswer::Done)
     }
 
+    pub(super) fn has_pending_directory_rename(&self) -> bool {
+        self.name_changes.values().any(|change| self.is_directory(change.inode) && !change.creates)
+    }
+
     /// Settles the pending move of a directory to another parent, if there is one. If such moves could
     /// survive independently, two directories could end up inside each other.
     fn settle_directory_move(&mut self) {
@@ -118,6 +122,19 @@ mod tests {
         flushed.apply(&DiskRequest::FlushDirectory { path: DiskPath::root() }, None).unwrap();
         flushed.power_failure(&mut |_| false);
         assert_eq!(paths(&flushed), ["b", "b/new", "b/sub", "b/sub/file"]);
+    }
+
+    #[test]
+    fn the_predicted_images_of_a_pending_rename_are_those_that_a_power_failure_leaves() {
+        let mut disk = disk(DiskProfile::Strict);
+        rename(&mut disk, "a", "c").unwrap();
+        let real = [false, true].map(|survives| {
+            let mut failed = disk.clone();
+            failed.power_failure(&mut |_| survives);
+            failed.state(&|_| false)
+        });
+        let predicted = disk.images(&|_| false, 16).images;
+        assert!(predicted.len() == 2 && real.iter().all(|state| predicted.contains_key(state)));
     }
 
     #[test]

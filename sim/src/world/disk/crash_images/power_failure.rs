@@ -41,6 +41,16 @@ pub(super) fn enumerate(disk: &Disk, is_unread: IsDeletedUnread<'_>, max_images:
     for (names, kept) in walk.name_outcomes() {
         walk.add_images(&names, kept, &mut images);
     }
+    // The terms above use each entry's present path, which is wrong where the rename of its directory is lost.
+    if disk.has_pending_directory_rename() {
+        let mut renamed = SortedMap::new();
+        for kept in images.into_values() {
+            let mut failed = disk.clone();
+            failed.power_failure(&mut |choice| kept.contains(&walk.choice_indices[&choice]));
+            insert_smallest(&mut renamed, failed.state(is_unread), kept, usize::MAX, Vec::len);
+        }
+        images = renamed;
+    }
     let choice_count = u32::try_from(choices.len()).expect("a disk has fewer than 2^32 pending changes");
     let images =
         images.into_iter().map(|(state, kept)| (state, Survivors { of: choice_count, kept })).collect();
