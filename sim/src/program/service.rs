@@ -132,7 +132,7 @@ pub(crate) fn deliver_retry(world: &mut World, original: &Packet, target: NodeId
 
 /// Whether a packet with this message from its sender waits in the inbox of `node`.
 pub(crate) fn is_queued(world: &mut World, node: NodeId, message: MessageId) -> bool {
-    let mut queue = transport::inbox(world, node).work.iter();
+    let mut queue = transport::inbox(world, node).work.waiting.iter();
     queue
         .any(|work| matches!(work, Work::Packet(packet) if packet.id() == message && packet.copy != REPLAYED))
 }

@@ -39,6 +39,7 @@ pub(crate) mod nodes;
 pub mod nondeterminism;
 pub(crate) mod options;
 mod pacer;
+pub(crate) mod queue;
 pub(crate) mod recently_accepted;
 #[cfg(feature = "external")]
 pub(crate) mod run_state;

@@ -10,8 +10,9 @@ use crate::program::work::{ControlMessage, Work};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FrameNumber, MessageId, NodeId};
 use crate::world::World;
-use std::collections::VecDeque;
 use std::task::Waker;
+
+pub(crate) use crate::world::queue::Queue;
 
 /// What waits for a node's program, and what the program has taken and not finished.
 #[derive(Default)]
@@ -26,41 +27,6 @@ pub(in crate::program) struct Inbox {
     pub owes_response: bool,
     /// The number of sends and handlers that have not ended.
     pub due_work: usize,
-}
-
-/// A queue with a single waiting task.
-pub(crate) struct Queue<T> {
-    waiting: VecDeque<T>,
-    waker: Option<Waker>,
-}
-
-impl<T> Default for Queue<T> {
-    fn default() -> Self {
-        Self { waiting: VecDeque::new(), waker: None }
-    }
-}
-
-impl<T> Queue<T> {
-    pub fn push(&mut self, item: T) {
-        self.waiting.push_back(item);
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
-    }
-
-    #[cfg(feature = "external")]
-    pub fn iter(&self) -> impl Iterator<Item = &T> {
-        self.waiting.iter()
-    }
-
-    /// Takes the next item. If there is none, the next `push` wakes `waker`.
-    pub fn pop(&mut self, waker: &Waker) -> Option<T> {
-        let next = self.waiting.pop_front();
-        if next.is_none() {
-            self.waker = Some(waker.clone());
-        }
-        next
-    }
 }
 
 impl Inbox {
@@ -86,7 +52,7 @@ impl Transport {
     pub fn is_idle(&self, node: NodeId) -> bool {
         let inbox = &self.inboxes[node.index()];
         let is_deciding = self.abilities[node.index()].is_concurrent && !inbox.undecided_packets.is_empty();
-        inbox.work.waker.is_some() && !is_deciding && !inbox.owes_response
+        inbox.work.has_waiting_consumer() && !is_deciding && !inbox.owes_response
     }
 }
 

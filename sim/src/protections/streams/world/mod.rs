@@ -21,7 +21,6 @@ mod mail;
 mod mail_expiry;
 mod node;
 mod protection;
-mod queue;
 mod receiving;
 mod references;
 mod ring;

@@ -8,7 +8,7 @@
 //! is not undone.
 
 use super::prelude::*;
-use super::queue::Queue;
+use crate::world::queue::Queue;
 use std::task::ready;
 
 /// A frame that has reached its receiver.
@@ -95,7 +95,7 @@ impl StreamsWorld<'_> {
         waker: &Waker,
     ) -> Poll<Box<Inbound>> {
         let inbound = loop {
-            let inbound = ready!(self.volatile(node).lanes[&lane].pop(waker));
+            let inbound = ready!(self.volatile(node).lanes[&lane].poll_pop(waker));
             if let Some(inbound) = self.resolve_on_dequeue(inbound) {
                 break inbound;
             }

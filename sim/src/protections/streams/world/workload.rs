@@ -178,7 +178,7 @@ impl StreamsWorld<'_> {
             self.nondeterminism().filter(|nondeterminism| nondeterminism.reorders()).cloned();
         let RunState { nodes, ordered_pairs, plan, .. } = self.streams_mut();
         let queue = &mut nodes[node.index()].volatile.jobs[class.index()];
-        let Some(nondeterminism) = nondeterminism else { return queue.pop(waker) };
+        let Some(nondeterminism) = nondeterminism else { return queue.poll_pop(waker) };
         match pop_in_hash_order(&nondeterminism, &mut queue.waiting, ordered_pairs, plan) {
             Some(job) => Poll::Ready(job),
             // Wait until another job is queued.

@@ -89,6 +89,6 @@ impl StreamsWorld<'_> {
         if due_at > now {
             return Poll::Ready(NextTake::Later { wait_ns: due_at.0 - now.0 });
         }
-        volatile.untaken.pop(waker).map(|(_, mail_id)| NextTake::Now(mail_id))
+        volatile.untaken.poll_pop(waker).map(|(_, mail_id)| NextTake::Now(mail_id))
     }
 }

@@ -24,7 +24,7 @@ const PLACEHOLDER_DIGEST: [u8; 32] = [0; 32];
 pub(super) async fn drain(process: Arc<Process>) {
     let node = process.node;
     loop {
-        let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.pop(waker)).await;
+        let action = process.wait_for(|world, waker| world.volatile(node).hostile_mail.poll_pop(waker)).await;
         if process.plan.hostilities().any(|hostile| hostile == (action, Hostility::MailFields)) {
             drain_mail_with_altered_fields(&process, action).await;
         } else {

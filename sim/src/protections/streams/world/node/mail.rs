@@ -93,7 +93,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
 
 async fn wait_for_pass(process: &Process, period_ns: u64) {
     let node = process.node;
-    let request = process.wait_for(|world, waker| world.volatile(node).drain_requests.pop(waker));
+    let request = process.wait_for(|world, waker| world.volatile(node).drain_requests.poll_pop(waker));
     if process.plan.ring.is_some() {
         return request.await;
     }

@@ -216,7 +216,11 @@ pub async fn run_boot(machine: world::Node) {
     let node = process.node;
     let next_lane = move |world: &mut StreamsWorld<'_>, waker: &Waker| {
         let volatile = world.volatile(node);
-        if volatile.shutdown.is_some() { Poll::Ready(None) } else { volatile.new_lanes.pop(waker).map(Some) }
+        if volatile.shutdown.is_some() {
+            Poll::Ready(None)
+        } else {
+            volatile.new_lanes.poll_pop(waker).map(Some)
+        }
     };
     while let Some((peer, class)) = process.wait_for(next_lane).await {
         let reader = Task::Program { does: "reader", of: class.id(), peer: Some(peer) };

@@ -5,8 +5,8 @@ use std::task::{Poll, Waker};
 
 /// A FIFO queue that remembers the waker of its one consumer.
 #[derive(Debug)]
-pub struct Queue<T> {
-    pub(super) waiting: VecDeque<T>,
+pub(crate) struct Queue<T> {
+    pub waiting: VecDeque<T>,
     waker: Option<Waker>,
 }
 
@@ -23,11 +23,21 @@ impl<T> Queue<T> {
     }
 
     /// Removes the oldest item, or registers `waker` if there is none.
-    pub fn pop(&mut self, waker: &Waker) -> Poll<T> {
-        match self.waiting.pop_front() {
-            Some(item) => Poll::Ready(item),
-            None => self.park(waker),
+    pub fn pop(&mut self, waker: &Waker) -> Option<T> {
+        let next = self.waiting.pop_front();
+        if next.is_none() {
+            self.waker = Some(waker.clone());
         }
+        next
+    }
+
+    /// [`Queue::pop`] as a [`Poll`].
+    pub fn poll_pop(&mut self, waker: &Waker) -> Poll<T> {
+        self.pop(waker).map_or(Poll::Pending, Poll::Ready)
+    }
+
+    pub const fn has_waiting_consumer(&self) -> bool {
+        self.waker.is_some()
     }
 
     /// Like [`Queue::pop`], but leaves the item in the queue.
