@@ -11,7 +11,6 @@ use super::{Shared, Status, World};
 use crate::executor::{self, StdClocks};
 use crate::ledger::actor::Actor;
 use crate::outcome::Cut;
-use crate::plan::Death;
 use crate::units::{NodeId, SimTime};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -176,7 +175,7 @@ impl World {
             QueueEntry::Retry => self.continue_retries(),
             QueueEntry::Sabotage(node) => {
                 if self.liveness.is_start_sabotaged(node, self.now()) && self.is_up(node) {
-                    self.crash_and_reboot(node, Death::Process, 0);
+                    self.crash_and_reboot(node, 0);
                 }
             }
             QueueEntry::Visit => self.start_or_abandon_visits(),

@@ -5,7 +5,7 @@
 
 use super::crash_triggers::WaitingCrashes;
 use crate::ledger::event::Event;
-use crate::plan::{Death, FaultKind};
+use crate::plan::FaultKind;
 use crate::units::NodeId;
 use crate::world::World;
 use crate::world::clock::Clock;
@@ -53,7 +53,7 @@ impl World {
         if let Some(state) = self.causes().map(|causes| causes.node_mut(node)) {
             state.stopping = state.failed_call.or(state.read_only);
         }
-        self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
+        self.crash_and_reboot(node, NO_DOWNTIME_US);
     }
 
     /// Ends the faults of a node's clock, processor and disk, and boots it if it is down.

@@ -7,7 +7,6 @@ use super::machine::SimMachine;
 use super::{StateProvider, Status};
 use crate::ledger::actor::Task;
 use crate::ledger::event::Event;
-use crate::plan::Death;
 use crate::units::{Life, NodeId};
 use crate::world::disk::{Disk, Request};
 use crate::world::{Shared, World};
@@ -105,7 +104,7 @@ impl Node {
         self.alive(|world| {
             world.record(&Event::OpenFailed { node, life, reason });
             let delay_us = world.liveness.recovery.node(node).reopen_delay_us(&world.plan, world.now());
-            world.crash_and_reboot(node, Death::Process, delay_us);
+            world.crash_and_reboot(node, delay_us);
         });
     }
 

@@ -109,10 +109,10 @@ impl World {
         self.execute_planned_crash(index, Survival::of_fault(&self.plan, index, node, self.life(node)));
     }
 
-    /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
-    pub(crate) fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
+    /// Crashes a node's process for a reason other than a fault in the plan. It reboots after `down_us`.
+    pub(crate) fn crash_and_reboot(&mut self, node: NodeId, down_us: u64) {
         let survival = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);
-        self.end_incarnation(death, down_us, survival);
+        self.end_incarnation(Death::Process, down_us, survival);
     }
 
     /// Replaces a node's disk with a copy taken earlier, including all data that was visible then. A running
@@ -122,7 +122,7 @@ impl World {
         self.count_attack(Attack::RESTORED_BACKUP, Site::Node(node));
         self.record_stopping(node, Attack::RESTORED_BACKUP);
         if self.is_up(node) {
-            self.crash_and_reboot(node, Death::Process, down_us);
+            self.crash_and_reboot(node, down_us);
         }
         // Close the handles and locks that were open when the copy was taken.
         copy.process_crash();
@@ -204,7 +204,7 @@ impl World {
             Panic::Thread => self.record(&Event::ThreadStarted { node, life, task }),
             Panic::Other(message) => self.record(&Event::Panicked { node, life, message }),
         }
-        self.crash_and_reboot(node, Death::Process, REOPEN_AFTER_US);
+        self.crash_and_reboot(node, REOPEN_AFTER_US);
     }
 
     /// Records an event from a running node's store or group commit, and starts any fault that it triggers.

@@ -39,7 +39,6 @@ pub(super) use node::SET_UP_BEFORE_MS;
 
 use self::prelude::*;
 use self::state::VolatileState;
-use crate::plan::Death;
 use std::ops::{Deref, DerefMut};
 
 /// Imports that most submodules need.
@@ -122,7 +121,7 @@ impl StreamsWorld<'_> {
 
     /// Crashes a node's process. The node boots again immediately, unless it should no longer run.
     fn crash_without_downtime(&mut self, node: NodeId) {
-        self.crash_and_reboot(node, Death::Process, 0);
+        self.crash_and_reboot(node, 0);
     }
 
     /// The handle that compares one of a node's components with its reference model, and reports a
