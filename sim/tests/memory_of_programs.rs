@@ -1,7 +1,7 @@
 //! Memory stays flat over many runs of every `Program`. This is its own binary because it measures the whole
 //! process.
 
-use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Scenario, generate};
+use groundhog_sim::plan::{Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use groundhog_sim::run::{RunOptions, run};
@@ -44,22 +44,8 @@ fn memory_does_not_grow_with_the_number_of_runs() {
             ("receipts.ordinary_per_mille", 500),
         ];
         let scenario = Scenario {
-            name: "memory".to_owned(),
-            about: String::new(),
-            protection,
-            nodes: 3,
-            counts_for: 3,
-            crypto: vec![(Crypto::KeyedHash, 1)],
-            disk: vec![(DiskProfile::Strict, 1)],
             draws: draws.map(|(key, value)| (key, Draw::Fixed(value))).into(),
-            seeds_per_thousand: 1_000,
-            script: Default::default(),
-            flows: Vec::new(),
-            records_roles: false,
-            stalls: Default::default(),
-            log: None,
-            deviations: BTreeMap::new(),
-            may_rise_percent: BTreeMap::new(),
+            ..Scenario::new("memory", protection, 3)
         };
         // Each round runs the same ten seeds. The first three rounds warm up the allocator.
         let resident_kib_after = |rounds| {

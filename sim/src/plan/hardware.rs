@@ -134,3 +134,22 @@ pub struct LinkPlan {
     /// Share of frames duplicated throughout the run, per 1,000.
     pub duplicate_per_mille: u16,
 }
+
+#[cfg(test)]
+impl LinkPlan {
+    /// An ordered link with one channel, and without jitter, loss or a limit on its bandwidth.
+    pub(crate) const fn plain(a: NodeId, b: NodeId, latency_us: u64) -> Self {
+        Self {
+            a,
+            b,
+            number: 0,
+            latency_us,
+            jitter_us: 0,
+            bandwidth_bytes_per_s: 0,
+            channels: 1,
+            ordered: true,
+            loss_per_mille: 0,
+            duplicate_per_mille: 0,
+        }
+    }
+}

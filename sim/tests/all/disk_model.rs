@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use groundhog_engine::host::disk::{DiskPath, OpenOptions};
 use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, FaultKind};
 use groundhog_sim::internal::world::DATA_DIRECTORY;
-use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Scenario, generate};
+use groundhog_sim::plan::{Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use groundhog_sim::run::{RunOptions, run};
@@ -57,22 +57,8 @@ fn plan_for(program: impl Program, settings: Settings<'_>) -> Plan {
     let defaults =
         [("machines.metadata_us", 1), ("machines.flush_us", 1_000), ("machines.disk_jitter_per_mille", 0)];
     let scenario = Scenario {
-        name: "flushes".to_owned(),
-        about: String::new(),
-        protection: protected(program),
-        nodes: 2,
-        counts_for: 2,
-        crypto: vec![(Crypto::KeyedHash, 1)],
-        disk: vec![(DiskProfile::Strict, 1)],
         draws: defaults.iter().chain(settings).map(|(key, value)| (*key, Draw::Fixed(*value))).collect(),
-        seeds_per_thousand: 1_000,
-        script: Default::default(),
-        flows: Vec::new(),
-        records_roles: false,
-        stalls: Default::default(),
-        log: None,
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
+        ..Scenario::new("flushes", protected(program), 2)
     };
     Plan { actions: Vec::new(), ..generate(&scenario, 1) }
 }

@@ -34,20 +34,8 @@ struct Attack {
 
 fn flood(attack: Attack) -> Action {
     let Attack { id, at_us, attacker, accounts } = attack;
-    let flood = Flood {
-        to: VICTIM,
-        via: None,
-        class: Class::Storage,
-        // Each flood has its own set of accounts.
-        keys: id,
-        first_key: 0,
-        sequence: 0,
-        count: accounts,
-        every_us: 100,
-        bytes: 16,
-        stamp_ms: 0,
-        forgery: None,
-    };
+    // Each flood has its own set of accounts.
+    let flood = Flood { count: accounts, every_us: 100, bytes: 16, ..Flood::one(VICTIM, Class::Storage, id) };
     Action { id: ActionId(id), at_us, node: attacker, act: Act::Flood(flood).into() }
 }
 

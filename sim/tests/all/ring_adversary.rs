@@ -46,19 +46,8 @@ fn choose_roles(plan: &Plan) -> Roles {
 }
 
 fn flood(id: ActionId, at_us: u64, roles: &Roles, forgery: Option<Forgery>) -> Action {
-    let flood = Flood {
-        to: roles.victim,
-        via: None,
-        class: Class::Storage,
-        keys: 1,
-        first_key: 0,
-        sequence: 0,
-        count: 20,
-        every_us: 100,
-        bytes: 16,
-        stamp_ms: 0,
-        forgery,
-    };
+    let flood =
+        Flood { count: 20, every_us: 100, bytes: 16, forgery, ..Flood::one(roles.victim, Class::Storage, 1) };
     Action { id, at_us, node: roles.adversary, act: Act::Flood(flood).into() }
 }
 

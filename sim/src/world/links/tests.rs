@@ -10,18 +10,7 @@ const LATENCY_US: u64 = 10_000;
 
 /// Two connected nodes, and the connection as the sender sees it.
 fn connected() -> (Links, Timeline, Connection) {
-    let link = LinkPlan {
-        a: SENDER,
-        b: RECEIVER,
-        number: 0,
-        latency_us: LATENCY_US,
-        jitter_us: 0,
-        bandwidth_bytes_per_s: 0,
-        channels: 1,
-        ordered: true,
-        loss_per_mille: 0,
-        duplicate_per_mille: 0,
-    };
+    let link = LinkPlan::plain(SENDER, RECEIVER, LATENCY_US);
     let mut links = Links::new(Network::new(1, 2, &[link]));
     links.ready(RECEIVER);
     let connection = links.ready(SENDER)[0];

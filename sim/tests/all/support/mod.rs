@@ -80,19 +80,7 @@ pub fn idle_plan(nodes: u16) -> Plan {
     Plan {
         seed: 7,
         schedule_seed: 7,
-        config: Entry::of(&Config {
-            network_id: 1,
-            stream_capacity: 16_384,
-            store_budget_bytes: 40 * 1024 * 1024,
-            delegation_lifetime_ms: 30 * 86_400_000,
-            transaction_lifetime_ms: 600_000,
-            clock_tolerance_ms: 3_000,
-            quota: None,
-            slots: None,
-            links: Default::default(),
-            mail: None,
-            options: Default::default(),
-        }),
+        config: Entry::of(&Config { quota: None, ..Config::default() }),
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 2, clock: ClockPlan::default(), role: None })
             .collect(),

@@ -5,7 +5,7 @@
 
 use super::{BUGS, all};
 use crate::ledger::event::{Event, Observation};
-use crate::plan::{Crypto, DiskProfile, Draw, Plan, Scenario, generate};
+use crate::plan::{Draw, Plan, Scenario, generate};
 use crate::program::{NodeEvent, protected};
 use crate::protections::registry::{Observed, Registry};
 use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
@@ -70,23 +70,8 @@ const fn refused(message: u32, why: &'static str) -> Step {
 fn plan() -> Plan {
     generate(
         &Scenario {
-            name: "test".to_owned(),
-            about: String::new(),
-            protection: protected(Registry),
-            nodes: 2,
-            // Equal to `nodes`, so that the scenario's counts are not scaled.
-            counts_for: 2,
-            crypto: vec![(Crypto::KeyedHash, 1)],
-            disk: vec![(DiskProfile::Strict, 1)],
             draws: [("registry.max_entries", Draw::Fixed(2))].into(),
-            seeds_per_thousand: 1_000,
-            script: Default::default(),
-            flows: Vec::new(),
-            records_roles: false,
-            stalls: Default::default(),
-            log: None,
-            deviations: BTreeMap::new(),
-            may_rise_percent: BTreeMap::new(),
+            ..Scenario::new("test", protected(Registry), 2)
         },
         0,
     )

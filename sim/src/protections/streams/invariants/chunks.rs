@@ -146,18 +146,7 @@ mod tests {
 
     /// A link between `peer` and the receiver.
     fn link(peer: u16) -> LinkPlan {
-        LinkPlan {
-            number: 0,
-            a: NodeId(peer),
-            b: NodeId(RECEIVER),
-            latency_us: 0,
-            jitter_us: 0,
-            bandwidth_bytes_per_s: 0,
-            channels: 1,
-            ordered: true,
-            loss_per_mille: 0,
-            duplicate_per_mille: 0,
-        }
+        LinkPlan::plain(NodeId(peer), NodeId(RECEIVER), 0)
     }
 
     fn ledger() -> Ledger {

@@ -19,23 +19,11 @@ pub(super) fn disk_fault_keys() -> Vec<&'static Key> {
 /// A scenario with a few of each common fault, in a fault period of `chaos_ms`.
 pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario {
     let mut scenario = Scenario {
-        name: "everything".to_owned(),
-        about: String::new(),
-        protection: Streams.into(),
-        nodes,
         // The counts below are written for 8 nodes, and are scaled in proportion for other sizes.
         counts_for: 8,
         crypto: vec![(Crypto::Ed25519, 1)],
         disk: vec![(DiskProfile::Strict, 1), (DiskProfile::Ordered, 1)],
-        draws: BTreeMap::new(),
-        seeds_per_thousand: 1_000,
-        script: Default::default(),
-        flows: Vec::new(),
-        records_roles: false,
-        stalls: Default::default(),
-        log: None,
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
+        ..Scenario::new("everything", Streams.into(), nodes)
     };
     let up_to_three = || Draw::Between(0, 3);
     let never_half_or_always = || Draw::OneOf(vec![(0, 1), (500, 1), (1_000, 1)]);

@@ -79,18 +79,7 @@ fn at_ms(ms: u64) -> SimTime {
 
 /// A link with 10 ms of latency and four ordered channels, without jitter, loss or a bandwidth limit.
 fn plain_link(a: u16, b: u16) -> LinkPlan {
-    LinkPlan {
-        a: node(a),
-        b: node(b),
-        number: 0,
-        latency_us: 10_000,
-        jitter_us: 0,
-        bandwidth_bytes_per_s: 0,
-        channels: 4,
-        ordered: true,
-        loss_per_mille: 0,
-        duplicate_per_mille: 0,
-    }
+    LinkPlan { channels: 4, ..LinkPlan::plain(node(a), node(b), 10_000) }
 }
 
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@
 use super::disks::FakeDisks;
 use crate::invariants::Effect;
 use crate::ledger::event::{Event, Observation};
-use crate::plan::{Crypto, Death, DiskProfile, Draw, Plan, Scenario, generate};
+use crate::plan::{Death, Draw, Plan, Scenario, generate};
 use crate::program::{NodeEvent, protected};
 use crate::protections::guard::invariants::all;
 use crate::protections::guard::{Guard, Observed};
@@ -66,23 +66,8 @@ pub(super) const fn refuses(message: u32, reason: &'static str) -> Step {
 /// share of seeds do not matter.
 pub fn plan() -> Plan {
     let scenario = Scenario {
-        name: "test".to_owned(),
-        about: String::new(),
-        protection: protected(Guard),
-        nodes: 2,
-        // The scenario's counts are written for two nodes, so they are not scaled.
-        counts_for: 2,
-        crypto: vec![(Crypto::KeyedHash, 1)],
-        disk: vec![(DiskProfile::Strict, 1)],
         draws: [("load.replays", Draw::Fixed(0))].into(),
-        seeds_per_thousand: 1_000,
-        script: Default::default(),
-        flows: Vec::new(),
-        records_roles: false,
-        stalls: Default::default(),
-        log: None,
-        deviations: BTreeMap::new(),
-        may_rise_percent: BTreeMap::new(),
+        ..Scenario::new("test", protected(Guard), 2)
     };
     generate(&scenario, 0)
 }

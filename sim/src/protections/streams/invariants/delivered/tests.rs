@@ -121,18 +121,8 @@ fn only_the_due_message_is_reported_if_none_is_dispatched() {
 fn a_lossy_link_excuses_only_the_frames_that_it_carried() {
     for (lossy_end, expected_violations) in [(RECEIVER, 0), (2, 1)] {
         let mut plan = plan();
-        plan.links = vec![LinkPlan {
-            a: NodeId(SENDER),
-            b: NodeId(lossy_end),
-            number: 0,
-            latency_us: 1,
-            jitter_us: 0,
-            bandwidth_bytes_per_s: 0,
-            channels: 1,
-            ordered: true,
-            loss_per_mille: 100,
-            duplicate_per_mille: 0,
-        }];
+        plan.links =
+            vec![LinkPlan { loss_per_mille: 100, ..LinkPlan::plain(NodeId(SENDER), NodeId(lossy_end), 1) }];
         let mut ledger = ledger_with_due_message(plan);
         let frame = FrameNumber(0);
         let message = Some(message(1));

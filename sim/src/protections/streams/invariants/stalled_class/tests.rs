@@ -32,18 +32,7 @@ enum Fate {
 /// e2e handler.
 fn plan() -> crate::plan::Plan {
     let mut plan = plan_of_a_burst(SENDER, RECEIVER, 9);
-    plan.links.push(LinkPlan {
-        a: NodeId(SENDER),
-        b: NodeId(RECEIVER),
-        number: 0,
-        latency_us: 1_000,
-        jitter_us: 0,
-        bandwidth_bytes_per_s: 0,
-        channels: 4,
-        ordered: true,
-        loss_per_mille: 0,
-        duplicate_per_mille: 0,
-    });
+    plan.links.push(LinkPlan { channels: 4, ..LinkPlan::plain(NodeId(SENDER), NodeId(RECEIVER), 1_000) });
     let kinds = [
         OwnFault::StallHandler { node: NodeId(RECEIVER), class: Class::Control }.into(),
         FaultKind::SlowProcessor { node: NodeId(RECEIVER), factor: 2 },

@@ -77,17 +77,9 @@ impl Ledger {
         Plan {
             crypto: crate::plan::Crypto::default(),
             config: Entry::of(&Config {
-                network_id: 1,
-                stream_capacity: 16_384,
-                store_budget_bytes: 40 << 20,
                 delegation_lifetime_ms: 3_600_000,
-                transaction_lifetime_ms: 600_000,
-                clock_tolerance_ms: 3_000,
                 quota: None,
-                slots: None,
-                links: Default::default(),
-                mail: None,
-                options: Default::default(),
+                ..Config::default()
             }),
             quiesce_us: 1_000_000,
             end_us: 2_000_000,
