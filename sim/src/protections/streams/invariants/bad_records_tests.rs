@@ -9,7 +9,6 @@ use crate::protections::streams::invariants::fake::{
     DIGEST_TAG, HONEST, Image, Ledger, Marker, OTHER_SENDER, RECEIVER, SENDER, receiver_record, transaction,
     with_sequence,
 };
-use groundhog_engine::host::disk::DiskErrorKind;
 
 fn ledger() -> Ledger {
     Ledger::checking(BadRecords::ID, Ledger::plan())
@@ -145,18 +144,7 @@ fn a_node_may_create_a_directory_that_was_removed_before_it_was_ready() {
 #[test]
 fn a_store_is_read_by_its_open_and_never_again() {
     let mut ledger = ledger();
-    let read = |ledger: &mut Ledger| {
-        let life = ledger.life(RECEIVER);
-        ledger.event(&Event::World(World::DiskAnswered {
-            node: NodeId(RECEIVER),
-            life,
-            number: 9,
-            operation: DiskOperation::Read,
-            bytes: 0,
-            error: None::<DiskErrorKind>,
-            injected: false,
-        }));
-    };
+    let read = |ledger: &mut Ledger| ledger.disk_answered(RECEIVER, DiskOperation::Read, None);
     // Only the second read is a violation, because the node is ready by then.
     read(&mut ledger);
     ledger.restarted(RECEIVER);

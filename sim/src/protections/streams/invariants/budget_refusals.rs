@@ -121,7 +121,7 @@ mod tests {
         ledger.stop_time();
         let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
-        ledger.engine_reported(RECEIVER, Report::Commit(closed));
+        ledger.commit_reported(RECEIVER, closed);
         ledger
     }
 
@@ -139,7 +139,7 @@ mod tests {
             let mut ledger = with_closed_batch(bytes_before);
             ledger.view.store_use.bytes = bytes_after;
             let durable = CommitEvent::BatchDurable { batch: BatchNumber(1) };
-            ledger.engine_reported(RECEIVER, Report::Commit(durable));
+            ledger.commit_reported(RECEIVER, durable);
             assert_eq!(ledger.finish().len(), violations);
         }
     }

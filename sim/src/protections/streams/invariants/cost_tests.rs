@@ -26,9 +26,9 @@ fn violations_of_records(origins: &[u16], delay_us: u64, operations: &[DiskOpera
     ledger.wait_us(delay_us);
     let records =
         &Vec::from_iter(origins.iter().map(|origin| (receiver_record(*origin, RECEIVER), Some(100))));
-    ledger.engine_reported(
+    ledger.commit_reported(
         RECEIVER,
-        Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
+        CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records },
     );
     for (number, &operation) in (0..).zip(operations) {
         let answer =
@@ -100,17 +100,7 @@ fn an_open_writes_markers_only_after_a_flush_of_its_records() {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.step_reported(RECEIVER, Step::OpenRewritten);
         if flushes {
-            let operation = FlushDirectory;
-            let answer = World::DiskAnswered {
-                node,
-                life,
-                number: 0,
-                operation,
-                bytes: 0,
-                error: None,
-                injected: false,
-            };
-            ledger.event(&Event::World(answer));
+            ledger.disk_answered(RECEIVER, FlushDirectory, None);
         }
         ledger.step_reported(RECEIVER, Step::OpenMarked);
         ledger.event(&Event::World(World::Ready { node, life }));

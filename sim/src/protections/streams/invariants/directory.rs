@@ -310,7 +310,7 @@ mod tests {
         ledger.restarted(RECEIVER);
         let records = &[(record(1), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
-        ledger.engine_reported(RECEIVER, Report::Commit(closed));
+        ledger.commit_reported(RECEIVER, closed);
         ledger.view.set_durable(RECEIVER, record(1), Image::Generation(1));
         ledger.batch_durable(RECEIVER, BatchNumber(1));
         ledger.step_reported(RECEIVER, Step::Marked);
@@ -369,7 +369,7 @@ mod tests {
             let batch = BatchNumber(1);
             let closed =
                 CommitEvent::BatchClosed { batch, transitions: 1, records: &[(record(1), Some(100))] };
-            ledger.engine_reported(RECEIVER, Report::Commit(closed));
+            ledger.commit_reported(RECEIVER, closed);
             for (operation, error) in [
                 (DiskOperation::Create, None),
                 (DiskOperation::Write, Some(DiskErrorKind::Io)),

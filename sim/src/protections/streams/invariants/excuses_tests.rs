@@ -32,12 +32,6 @@ fn window(origin: u16, sequences: &[u8]) -> Image {
     Image::Window { generation: 1, ends: (origin, RECEIVER), sequences_and_tags: entries }
 }
 
-/// The sender's record of a lease that covers the sequences up to `end`. `generation` is the number of the
-/// batch that wrote it.
-fn lease(generation: u64, end: u64) -> Image {
-    Image::Lease { generation, ends: (SENDER, RECEIVER), lease_end: end }
-}
-
 /// A transaction to the receiver whose digest tag is its sequence.
 fn original(origin: u16, sequence: u8) -> Transaction {
     transaction(origin, RECEIVER, u64::from(sequence), sequence)
@@ -171,21 +165,17 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
     const LEASE_END: u64 = 63;
     for (sequence, expected_violations) in [(LEASE_END, 0), (LEASE_END + 1, 1)] {
         let mut ledger = Ledger::checking("streams/lease", Ledger::plan());
-        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, LEASE_END));
+        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), Image::lease(1, LEASE_END));
         // The invariant also rejects skipped sequences, and reservations beyond the lease that the engine
         // reports. To avoid those violations, the engine reserves every sequence up to `sequence`, and
         // reports a lease that covers each. It never writes that lease to disk.
         for reserved in 0..=sequence {
-            ledger.engine_reported(
-                SENDER,
-                Reservation {
-                    transition: reserved,
-                    sequence: reserved,
-                    lease_end: reserved.max(LEASE_END),
-                    written_in_batch: None,
-                }
-                .report(),
-            );
+            ledger.reserved(Reservation {
+                transition: reserved,
+                sequence: reserved,
+                lease_end: reserved.max(LEASE_END),
+                written_in_batch: None,
+            });
         }
         ledger.apply_fault(SENDER, sender_record(SENDER, RECEIVER), Operator, Image::Absent);
         ledger.exposed(SENDER, &with_digest(sequence, 4));
@@ -226,15 +216,15 @@ fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_r
     // to one that ends at 63 or 64. A lease that still covers the sequence leaves no excuse.
     for (cause, after_fault, restarts, expected) in [
         (Operator, Image::Absent, true, (0, vec![CLEARED_SENDER])),
-        (LyingFlush, lease(1, 63), true, (0, vec![ROLLED_BACK])),
-        (LyingFlush, lease(1, 64), true, (1, vec![])),
+        (LyingFlush, Image::lease(1, 63), true, (0, vec![ROLLED_BACK])),
+        (LyingFlush, Image::lease(1, 64), true, (1, vec![])),
         (PowerFailure, Image::Absent, true, (1, vec![])),
         (Operator, Image::Absent, false, (1, vec![])),
         // The engine must notice damage, whoever has caused it.
         (Operator, Image::Torn, true, (1, vec![])),
     ] {
         let mut ledger = Ledger::checking("streams/one-digest", Ledger::plan());
-        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(2, 127));
+        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), Image::lease(2, 127));
         ledger.exposed(SENDER, &with_digest(64, DIGEST));
         ledger.apply_fault(SENDER, sender_record(SENDER, RECEIVER), cause, after_fault.clone());
         if restarts {

@@ -10,10 +10,7 @@ use crate::protections::streams::invariants::fake::{
 
 /// Reserves `sequence` under the first lease, which ends at 63, without a write.
 fn reserve_from_first_lease(ledger: &mut Ledger, sequence: u64) {
-    ledger.engine_reported(
-        SENDER,
-        Reservation { transition: sequence, sequence, lease_end: 63, written_in_batch: None }.report(),
-    );
+    ledger.reserved(Reservation { transition: sequence, sequence, lease_end: 63, written_in_batch: None });
 }
 
 fn ledger() -> Ledger {
@@ -22,7 +19,7 @@ fn ledger() -> Ledger {
 
 #[test]
 fn every_surviving_lease_must_cover_an_exposed_sequence() {
-    let lease = |lease_end| Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end };
+    let lease = |lease_end| Image::lease(1, lease_end);
     // Each case lists the versions of the lease record that a power failure could leave at the time when
     // sequence 4 is exposed.
     for (images, is_violation) in [
@@ -47,11 +44,7 @@ fn a_restart_skips_at_most_a_lease() {
     // itself, so `next + 1 - reserved` are skipped. One restart allows 64, but not 65.
     for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
         let mut ledger = ledger();
-        ledger.view.set_surviving(
-            SENDER,
-            sender_record(SENDER, RECEIVER),
-            &[Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end: 127 }],
-        );
+        ledger.view.set_surviving(SENDER, sender_record(SENDER, RECEIVER), &[Image::lease(1, 127)]);
         (0..reserved).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
         ledger.exposed(SENDER, &first_transaction());
         ledger.restarted(SENDER);
@@ -65,35 +58,23 @@ fn a_restart_skips_at_most_a_lease() {
 #[test]
 fn one_write_reserves_64_sequences() {
     let mut correct = ledger();
-    correct.engine_reported(
-        SENDER,
-        Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
-    );
+    correct.reserved(Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) });
     (1..64).for_each(|sequence| reserve_from_first_lease(&mut correct, sequence));
-    correct.engine_reported(
-        SENDER,
-        Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) }.report(),
-    );
+    correct.reserved(Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) });
     assert_eq!(correct.finish(), Vec::<String>::new());
 }
 
 #[test]
 fn a_new_lease_must_have_the_full_length() {
     let mut short_lease = ledger();
-    short_lease.engine_reported(
-        SENDER,
-        Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) }.report(),
-    );
+    short_lease.reserved(Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) });
     assert!(short_lease.finish()[0].contains("a full reservation ends at 63"));
 }
 
 #[test]
 fn a_reservation_must_not_exceed_its_lease() {
     let mut uncovered = ledger();
-    uncovered.engine_reported(
-        SENDER,
-        Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None }.report(),
-    );
+    uncovered.reserved(Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None });
     assert!(uncovered.finish()[0].contains("reserved them only up to"));
 }
 
@@ -104,16 +85,12 @@ fn a_write_for_every_sequence_is_a_violation() {
     // writes are allowed, and only the third write is a violation.
     let mut too_many_writes = ledger();
     for sequence in 0..3 {
-        too_many_writes.engine_reported(
-            SENDER,
-            Reservation {
-                transition: sequence,
-                sequence,
-                lease_end: sequence + 63,
-                written_in_batch: Some(sequence),
-            }
-            .report(),
-        );
+        too_many_writes.reserved(Reservation {
+            transition: sequence,
+            sequence,
+            lease_end: sequence + 63,
+            written_in_batch: Some(sequence),
+        });
     }
     let descriptions = too_many_writes.finish();
     assert!(descriptions.len() == 1 && descriptions[0].contains("wrote 3 reservations"), "{descriptions:?}");

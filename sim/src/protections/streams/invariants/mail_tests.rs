@@ -80,11 +80,7 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
         ledger.view.set_durable(
             SENDER,
             receiver_record(SENDER, RECEIVER),
-            Image::Window {
-                generation: 1,
-                ends: (SENDER, RECEIVER),
-                sequences_and_tags: vec![(sequence, digest_tag)],
-            },
+            Image::window(1, &[(sequence, digest_tag)]),
         );
     }
     let sent = expiring_mail();

@@ -40,27 +40,13 @@ fn admit(ledger: &mut Ledger, origin: u16, sequence: u64) {
     );
 }
 
-/// Fails a directory flush at the receiver. The invariant ignores the operation's `number`.
-fn disk_error(ledger: &mut Ledger) {
-    let life = ledger.life(RECEIVER);
-    ledger.event(&Event::World(World::DiskAnswered {
-        node: NodeId(RECEIVER),
-        life,
-        number: 9,
-        operation: DiskOperation::FlushDirectory,
-        bytes: 0,
-        error: Some(DiskErrorKind::Io),
-        injected: true,
-    }));
-}
-
 /// The receiver admits a new stream and then `later_batches` messages of another; its disk may fail in
 /// between. A power failure leaves the first record without its marker. Returns the number of violations.
 fn violations_without_marker(later_batches: u64, has_disk_error: bool) -> usize {
     let mut ledger = ledger();
     admit(&mut ledger, SENDER, 0);
     if has_disk_error {
-        disk_error(&mut ledger);
+        ledger.disk_answered(RECEIVER, DiskOperation::FlushDirectory, Some(DiskErrorKind::Io));
     }
     (0..later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
     ledger.view.set_visible(RECEIVER, receiver_record(SENDER, RECEIVER), first_window(), Marker::Missing);
@@ -143,7 +129,7 @@ fn concurrent_admissions_do_not_prove_a_later_batch() {
     ledger.view.set_visible(
         RECEIVER,
         receiver_record(SENDER, RECEIVER),
-        Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] },
+        Image::window(1, &[(0, 1)]),
         Marker::Missing,
     );
     ledger.view.set_visible(

@@ -45,7 +45,7 @@ fn each_defect_of_a_window_is_a_violation() {
         (Image::Torn, "is incomplete"),
         (window_with(&[1]), "would let 2 be dispatched again"),
         (window_with(&[1, 2, 9]), "never arrived"),
-        (Image::Lease { generation: 4, ends: (SENDER, RECEIVER), lease_end: 9 }, "the wrong kind"),
+        (Image::lease(4, 9), "the wrong kind"),
         (
             Image::Window {
                 generation: 4,
@@ -149,11 +149,7 @@ fn a_lease_covers_every_sequence_exposed() {
         let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
         ledger.exposed(SENDER, &with_sequence(4));
         ledger.exposed(SENDER, &with_sequence(5));
-        ledger.view.set_durable(
-            SENDER,
-            sender_record(SENDER, RECEIVER),
-            Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end },
-        );
+        ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), Image::lease(1, lease_end));
         // The second crash checks that a loss is reported only once.
         ledger.crashed(SENDER, Death::Process);
         ledger.crashed(SENDER, Death::Process);

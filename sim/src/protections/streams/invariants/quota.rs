@@ -67,9 +67,9 @@ mod tests {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
         let mut ledger = Ledger::checking(Quota::ID, plan);
-        ledger.engine_reported(
+        ledger.commit_reported(
             RECEIVER,
-            Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
+            CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) },
         );
         ledger
     }
@@ -181,10 +181,8 @@ mod tests {
                 RECEIVER,
                 Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 }.report(),
             );
-            ledger.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
-            );
+            ledger
+                .commit_reported(RECEIVER, CommitEvent::BatchClosed { batch, records: &[], transitions: 1 });
             report_charge(&mut ledger, 1, &stream(SENDER, RECEIVER), 0, CHARGED);
             end_call(&mut ledger, 1, &stream(SENDER, RECEIVER));
             let batch_end = if batch_fails {
@@ -192,7 +190,7 @@ mod tests {
             } else {
                 CommitEvent::BatchDurable { batch }
             };
-            ledger.engine_reported(RECEIVER, Report::Commit(batch_end));
+            ledger.commit_reported(RECEIVER, batch_end);
             report_charge(&mut ledger, 2, &stream(SENDER, RECEIVER), 0, refused);
             assert_eq!(ledger.finish().len(), expected_violations, "fails: {batch_fails}");
         }
@@ -216,10 +214,8 @@ mod tests {
             // The two charges have used up the burst. Opening the store again simulates a restart, after
             // which two more charges must succeed.
             let next_batch = BatchNumber(2 + boot);
-            restarted.engine_reported(
-                RECEIVER,
-                Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }),
-            );
+            restarted
+                .commit_reported(RECEIVER, CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch });
         }
         assert_eq!(restarted.finish(), Vec::<String>::new());
     }

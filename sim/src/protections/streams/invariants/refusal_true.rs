@@ -113,23 +113,10 @@ mod tests {
     #[test]
     fn every_surviving_version_must_justify_a_refusal() {
         // Each pair is a sequence and the tag of its digest. The refused transaction is `(7, 7)`.
-        let before_admission =
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(6, 6)] };
-        let with_same_digest = Image::Window {
-            generation: 2,
-            ends: (SENDER, RECEIVER),
-            sequences_and_tags: vec![(6, 6), (7, 7)],
-        };
-        let with_other_digest = Image::Window {
-            generation: 2,
-            ends: (SENDER, RECEIVER),
-            sequences_and_tags: vec![(6, 6), (7, 9)],
-        };
-        let far_ahead = Image::Window {
-            generation: 3,
-            ends: (SENDER, RECEIVER),
-            sequences_and_tags: vec![(7, 7), (99, 99)],
-        };
+        let before_admission = Image::window(1, &[(6, 6)]);
+        let with_same_digest = Image::window(2, &[(6, 6), (7, 7)]);
+        let with_other_digest = Image::window(2, &[(6, 6), (7, 9)]);
+        let far_ahead = Image::window(3, &[(7, 7), (99, 99)]);
         assert_eq!(violations(VerdictKind::Replay, [&with_same_digest]), 0);
         assert_eq!(violations(VerdictKind::Replay, [&with_same_digest, &far_ahead]), 0);
         assert_eq!(violations(VerdictKind::Fork, [&with_other_digest]), 0);

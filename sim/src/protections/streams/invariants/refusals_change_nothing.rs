@@ -109,13 +109,8 @@ mod tests {
         let refusal = Answer::Refused("stream-capacity-exceeded");
         // A tag determines a digest, and `with_sequence` uses the sequence as the tag. So `(6, 6)` is the
         // refused transaction.
-        let without_trace =
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] };
-        let with_trace = Image::Window {
-            generation: 2,
-            ends: (SENDER, RECEIVER),
-            sequences_and_tags: vec![(5, 5), (6, 6)],
-        };
+        let without_trace = Image::window(1, &[(5, 5)]);
+        let with_trace = Image::window(2, &[(5, 5), (6, 6)]);
         assert_eq!(violations(AFTER_SEQUENCE_5, refusal, without_trace.clone()), 0);
         assert_eq!(violations(AFTER_SEQUENCE_5, refusal, with_trace.clone()), 1);
         assert_eq!(violations(AFTER_SEQUENCE_5, Answer::Verdict(VerdictKind::Fork), with_trace.clone()), 1);

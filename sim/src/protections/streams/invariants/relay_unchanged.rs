@@ -146,11 +146,7 @@ mod tests {
 
         // The relay may not have the receiver's record.
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan);
-        ledger.view.set_durable(
-            RELAY,
-            receiver_record(SENDER, RECEIVER),
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] },
-        );
+        ledger.view.set_durable(RELAY, receiver_record(SENDER, RECEIVER), Image::window(1, &[(0, 1)]));
         assert_eq!(ledger.finish(), ["node 2 has a record of n1->n3/application, which it only relayed"]);
     }
 }

@@ -39,11 +39,7 @@ fn tables_must_match_the_durable_records_after_a_rollback() {
         (only_first_record, false, false),
     ] {
         let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-        ledger.view.set_durable(
-            RECEIVER,
-            records[0],
-            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
-        );
+        ledger.view.set_durable(RECEIVER, records[0], Image::window(1, &[(5, 5)]));
         ledger.view.set_durable(
             RECEIVER,
             records[1],
@@ -57,14 +53,9 @@ fn tables_must_match_the_durable_records_after_a_rollback() {
         ledger.engine_reported(RECEIVER, opened());
         let batch = BatchNumber(2);
         let written = [(records[0], Some(VALUE_BYTES))];
-        ledger.engine_reported(
-            RECEIVER,
-            Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
-        );
-        ledger.engine_reported(
-            RECEIVER,
-            Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
-        );
+        ledger
+            .commit_reported(RECEIVER, CommitEvent::BatchClosed { batch, records: &written, transitions: 1 });
+        ledger.commit_reported(RECEIVER, CommitEvent::BatchFailed { batch, undone: 1, state_digest });
         assert_eq!(ledger.finish().len(), usize::from(is_violation));
     }
 }
@@ -99,14 +90,8 @@ fn a_rollback_must_keep_the_charges_of_released_results() {
         let state_digest =
             expected_digest(NodeId(RECEIVER), &IndexMap::default(), quota, &ledger.view).unwrap();
         let batch = BatchNumber(2);
-        ledger.engine_reported(
-            RECEIVER,
-            Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
-        );
-        ledger.engine_reported(
-            RECEIVER,
-            Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
-        );
+        ledger.commit_reported(RECEIVER, CommitEvent::BatchClosed { batch, records: &[], transitions: 1 });
+        ledger.commit_reported(RECEIVER, CommitEvent::BatchFailed { batch, undone: 1, state_digest });
         assert_eq!(ledger.finish().len(), expected_violations, "kept: {is_kept}");
     }
 }
@@ -129,22 +114,18 @@ fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
         for batch in [2, 3] {
             let batch = BatchNumber(batch);
             let written = [(record, Some(VALUE_BYTES))];
-            ledger.engine_reported(
+            ledger.commit_reported(
                 RECEIVER,
-                Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
+                CommitEvent::BatchClosed { batch, records: &written, transitions: 1 },
             );
             if batch.0 == 2 {
-                ledger.engine_reported(RECEIVER, Report::Commit(CommitEvent::BatchDurable { batch }));
+                ledger.commit_reported(RECEIVER, CommitEvent::BatchDurable { batch });
             }
         }
         ledger.view.set_durable(RECEIVER, record, Image::Generation(generation));
-        ledger.engine_reported(
+        ledger.commit_reported(
             RECEIVER,
-            Report::Commit(CommitEvent::BatchFailed {
-                batch: BatchNumber(3),
-                undone: 1,
-                state_digest: [0; 32],
-            }),
+            CommitEvent::BatchFailed { batch: BatchNumber(3), undone: 1, state_digest: [0; 32] },
         );
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {generation} is visible");
     }

@@ -135,16 +135,7 @@ fn a_lossy_link_excuses_only_the_frames_that_it_carried() {
 /// A flush fails at the sender, and then the faults end.
 fn ledger_after_disk_error() -> Ledger {
     let mut ledger = ledger_with_ready_nodes(plan());
-    ledger.event(&Event::World(World::DiskAnswered {
-        node: NodeId(SENDER),
-        life: ledger.life(SENDER),
-        // The operation's serial number is arbitrary.
-        number: 9,
-        operation: DiskOperation::Flush,
-        bytes: 0,
-        error: Some(DiskErrorKind::Io),
-        injected: true,
-    }));
+    ledger.disk_answered(SENDER, DiskOperation::Flush, Some(DiskErrorKind::Io));
     ledger.event(&Event::World(World::Quiesced));
     ledger
 }

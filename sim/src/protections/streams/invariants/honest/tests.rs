@@ -88,8 +88,7 @@ fn apply(ledger: &mut Ledger, step: Step) {
             return ledger.observe(RECEIVER, &DrainPass::Ended { waiting: vec![(transaction.digest, wait)] });
         }
         Rename => {
-            let image =
-                Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] };
+            let image = Image::window(1, &[(0, 1)]);
             return ledger.view.set_surviving(RECEIVER, record_of(&transaction), &[image]);
         }
         Clear => {

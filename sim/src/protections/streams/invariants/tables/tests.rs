@@ -55,9 +55,9 @@ fn opened(self_share: u32) -> Ledger {
     plan.config
         .change(|config: &mut Config| config.slots = Some(SlotLimits { self_share, ..config.slot_limits() }));
     let mut ledger = Ledger::checking(Tables::ID, plan);
-    ledger.engine_reported(
+    ledger.commit_reported(
         RECEIVER,
-        Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
+        CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) },
     );
     ledger
 }
@@ -264,9 +264,9 @@ fn an_open_must_restore_exactly_what_it_has_read() {
             );
         }
         let unrestorable = u32::from(is_reported_bad);
-        ledger.engine_reported(
+        ledger.commit_reported(
             RECEIVER,
-            Report::Commit(CommitEvent::Opened { restored, unrestorable, next_batch: BatchNumber(2) }),
+            CommitEvent::Opened { restored, unrestorable, next_batch: BatchNumber(2) },
         );
         let descriptions = ledger.finish();
         assert_eq!(descriptions.len(), usize::from(mistake.is_some()), "{descriptions:?}");

@@ -3,12 +3,14 @@
 //! Each event is stamped with its node's current boot (`life`).
 
 use super::Ledger;
-use super::values::{RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction};
+use super::values::{RECEIVER, RETRANSMITTED, Reservation, SENDER, message, record_of, transaction};
+use crate::plan::DiskOperation;
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
 use crate::protections::streams::event::{Event, Observed, Report, World};
 use crate::protections::streams::model::stored_records::record_name_of;
 use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::RecordName;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{BatchNumber, Roles, Step, TransitionNumber};
 use groundhog_engine::internal::host::observe::CommitEvent;
 use groundhog_engine::internal::streams::events::EngineEvent;
@@ -171,6 +173,25 @@ impl Ledger {
         self.event(&Event::Engine { node: NodeId(node), life, event });
     }
 
+    /// Records a report of the node's store or group commit.
+    pub fn commit_reported(&mut self, node: u16, event: CommitEvent<'_>) {
+        self.engine_reported(node, Report::Commit(event));
+    }
+
+    /// The engine of [`SENDER`] reserves a sequence.
+    pub fn reserved(&mut self, reservation: Reservation) {
+        self.engine_reported(SENDER, reservation.report());
+    }
+
+    /// The node's disk completes an operation, or fails it with an injected `error`.
+    pub fn disk_answered(&mut self, node: u16, operation: DiskOperation, error: Option<DiskErrorKind>) {
+        let life = self.life(node);
+        let node = NodeId(node);
+        let injected = error.is_some();
+        let answer = World::DiskAnswered { node, life, number: 0, operation, bytes: 0, error, injected };
+        self.event(&Event::World(answer));
+    }
+
     /// An engine retires the stream of a transaction. `removed_by` is the batch that removes its record.
     pub fn stream_retired(&mut self, node: u16, transaction: &Transaction, removed_by: BatchNumber) {
         let record = record_of(transaction);
@@ -191,39 +212,30 @@ impl Ledger {
     /// with the batch that wrote it.
     pub fn result_released(&mut self, node: u16, transition: u64, depends: &[(RecordName, u64)]) {
         let depends: Vec<_> = depends.iter().map(|(record, batch)| (*record, BatchNumber(*batch))).collect();
-        self.engine_reported(
+        self.commit_reported(
             node,
-            Report::Commit(CommitEvent::Released {
-                transition: TransitionNumber(transition),
-                depends: &depends,
-            }),
+            CommitEvent::Released { transition: TransitionNumber(transition), depends: &depends },
         );
     }
 
     /// A batch stops gathering changes and begins to be written.
     pub fn batch_closed(&mut self, node: u16, batch: BatchNumber) {
-        self.engine_reported(
-            node,
-            Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 0 }),
-        );
+        self.commit_reported(node, CommitEvent::BatchClosed { batch, records: &[], transitions: 0 });
     }
 
     /// The store reports a step of batch 1, or of its open.
     pub fn step_reported(&mut self, node: u16, step: Step) {
         let event = CommitEvent::Step { step, batch: BatchNumber(1), roles: Roles::default() };
-        self.engine_reported(node, Report::Commit(event));
+        self.commit_reported(node, event);
     }
 
     /// A batch is durable.
     pub fn batch_durable(&mut self, node: u16, batch: BatchNumber) {
-        self.engine_reported(node, Report::Commit(CommitEvent::BatchDurable { batch }));
+        self.commit_reported(node, CommitEvent::BatchDurable { batch });
     }
 
     /// A batch fails, and the latest `undone` transitions are rolled back.
     pub fn batch_failed(&mut self, node: u16, batch: BatchNumber, undone: u32) {
-        self.engine_reported(
-            node,
-            Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }),
-        );
+        self.commit_reported(node, CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] });
     }
 }

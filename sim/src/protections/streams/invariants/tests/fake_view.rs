@@ -6,7 +6,7 @@
 //! A test can also damage a file. The view then keeps an effect, which invariants consult to excuse a
 //! violation.
 
-use super::fake::stream;
+use super::fake::{RECEIVER, SENDER, stream};
 use crate::invariants::{
     Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
@@ -61,6 +61,16 @@ pub enum Image {
 }
 
 impl Image {
+    /// A window of the stream from `SENDER` to `RECEIVER`. `generation` is the batch that wrote it.
+    pub fn window(generation: u64, sequences_and_tags: &[(u64, u8)]) -> Self {
+        Self::Window { generation, ends: (SENDER, RECEIVER), sequences_and_tags: sequences_and_tags.to_vec() }
+    }
+
+    /// A lease of the same stream that covers the sequences up to `lease_end`.
+    pub const fn lease(generation: u64, lease_end: u64) -> Self {
+        Self::Lease { generation, ends: (SENDER, RECEIVER), lease_end }
+    }
+
     fn encode(&self) -> RecordImage {
         let (generation, value) = match self {
             Image::Absent => return RecordImage::Absent,

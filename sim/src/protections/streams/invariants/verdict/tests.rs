@@ -7,7 +7,7 @@
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::DiskOperation;
-use crate::protections::streams::event::{Observed, World};
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::invariants::fake::{
     HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
     short_lived, transaction,
@@ -36,24 +36,12 @@ fn judged(ledger: &mut Ledger, sequence: u64, verdict: VerdictKind) {
 
 /// The receiver's record after it has admitted `sent(5)`, whose digest tag is 6.
 fn record_with_sequence_5() -> Image {
-    Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 6)] }
+    Image::window(1, &[(5, 6)])
 }
 
 /// A flush fails at the receiver, so a batch may have been rolled back.
 fn disk_error(ledger: &mut Ledger) {
-    let node = NodeId(RECEIVER);
-    let life = ledger.life(RECEIVER);
-    let error = Some(DiskErrorKind::Io);
-    let operation = DiskOperation::Flush;
-    ledger.event(&Event::World(World::DiskAnswered {
-        node,
-        life,
-        number: 0,
-        operation,
-        bytes: 0,
-        error,
-        injected: true,
-    }));
+    ledger.disk_answered(RECEIVER, DiskOperation::Flush, Some(DiskErrorKind::Io));
 }
 
 fn abandoned(ledger: &mut Ledger, sequence: u64) {
