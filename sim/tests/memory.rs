@@ -10,12 +10,12 @@ mod support;
 mod resident;
 
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, FaultKind};
+use groundhog_sim::internal::plan::Death;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use resident::resident_kib;
-use support::{burst, change_burst, idle_plan, instant_fault};
+use support::{burst, change_burst, crash_of, idle_plan, instant_fault};
 
 /// Four nodes that send, with one crash. The run ends while tasks, timers and frames are still pending.
 fn plan(seed: u64) -> Plan {
@@ -32,7 +32,7 @@ fn plan(seed: u64) -> Plan {
         });
         plan.actions.push(action);
     }
-    let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 5_000, survivors: None };
+    let crash = crash_of(NodeId(1), Death::Power, 5_000);
     plan.faults.push(instant_fault(FaultId(0), 30_000, crash));
     plan.quiesce_us = 48_000;
     plan.end_us = 50_000;

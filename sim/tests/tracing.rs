@@ -7,14 +7,11 @@
 mod support;
 
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, FaultKind};
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::internal::plan::Death;
 use groundhog_sim::units::{FaultId, NodeId};
 use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use support::{burst, fault_during, idle_plan};
+use support::{burst, crash_of, fault_during, idle_plan, outcome_of};
 
 static TRACED_BYTES: AtomicUsize = AtomicUsize::new(0);
 
@@ -31,24 +28,20 @@ impl Write for ByteCounter {
     }
 }
 
-fn outcome(plan: &Plan) -> Outcome {
-    run(plan, RunOptions::default()).expect("the plan runs")
-}
-
 #[test]
 fn every_level_of_tracing_changes_nothing() {
     let mut plan = idle_plan(3);
     plan.actions.push(burst(60, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
     plan.actions.push(burst(60, Class::Control).from(NodeId(1)).to(NodeId(2)).at_us(100_000).with_id(1));
-    let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 10_000, survivors: None };
+    let crash = crash_of(NodeId(1), Death::Power, 10_000);
     plan.faults.push(fault_during(FaultId(0), 103_000..200_000, crash));
-    let untraced = outcome(&plan);
+    let untraced = outcome_of(&plan);
     tracing_subscriber::fmt()
         .with_max_level(tracing_subscriber::filter::LevelFilter::TRACE)
         .with_span_events(tracing_subscriber::fmt::format::FmtSpan::FULL)
         .with_writer(|| ByteCounter)
         .init();
-    let traced = outcome(&plan);
+    let traced = outcome_of(&plan);
     let bytes = TRACED_BYTES.load(Ordering::Relaxed);
     assert!(bytes > 100_000, "{bytes} bytes were traced");
     assert!(traced == untraced, "tracing changes no event and no metric");

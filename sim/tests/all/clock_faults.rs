@@ -4,8 +4,9 @@
 //! future or older than its lifetime of 600 s.
 
 use crate::support::{
-    END_US, QUIESCE_US, RecordedRun, assert_faults_ended, change_burst, fault_during, instant_fault,
-    one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without,
+    END_US, QUIESCE_US, RecordedRun, assert_faults_ended, change_burst, crash_of, disk_fault_of,
+    fault_during, instant_fault, one_way_plan, open_ended_fault, record_passing_run, record_run,
+    run_with_and_without,
 };
 use groundhog_sim::internal::plan::{ClockFault, Death, FaultKind};
 use groundhog_sim::plan::Plan;
@@ -181,13 +182,8 @@ fn a_pause_stops_the_monotonic_clock() {
         burst.cancel_admit_every = 1;
         burst.cancel_after_us = 100_000;
     });
-    let stuck = FaultKind::Disk {
-        node: RECEIVER,
-        fault: groundhog_sim::internal::plan::DiskFault::Stuck { fails: false },
-        operations: Vec::new(),
-        skip: 0,
-        count: 0,
-    };
+    let stuck =
+        disk_fault_of(RECEIVER, groundhog_sim::internal::plan::DiskFault::Stuck { fails: false }, &[], 0);
     plan.faults.push(fault_during(FaultId(5), FAULT_START_US..900_000, stuck));
     let first_timeout_us = |pause: bool| {
         let mut plan = plan.clone();
@@ -213,7 +209,7 @@ fn messages_of_a_machine_that_loses_power_while_paused_are_all_accounted_for() {
     let mut plan = one_way_plan();
     let pause = FaultKind::Clock { node: SENDER, fault: ClockFault::Pause };
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, pause));
-    let kind = FaultKind::Crash { node: SENDER, death: Death::Power, down_us: 50_000, survivors: None };
+    let kind = crash_of(SENDER, Death::Power, 50_000);
     plan.faults.push(open_ended_fault(FaultId(1), 500_000, kind));
     let recorded = record_passing_run(&plan);
     assert_faults_ended(&recorded);
@@ -227,7 +223,7 @@ fn messages_of_a_machine_that_loses_power_while_paused_are_all_accounted_for() {
 #[test]
 fn a_restored_snapshot_boots_behind_and_is_corrected() {
     let mut plan = one_way_plan();
-    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Power, down_us: 50_000, survivors: None };
+    let kind = crash_of(RECEIVER, Death::Power, 50_000);
     plan.faults.push(open_ended_fault(FaultId(1), 400_000, kind));
     let with_correct_clock = record_run(&plan);
     // The receiver boots at 450 ms with its clock behind, until the fault ends.
@@ -251,7 +247,7 @@ fn a_restored_snapshot_boots_behind_and_is_corrected() {
 #[test]
 fn a_process_crash_does_not_restore_a_snapshots_clock() {
     let mut plan = one_way_plan();
-    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us: 50_000, survivors: None };
+    let kind = crash_of(RECEIVER, Death::Process, 50_000);
     plan.faults.push(open_ended_fault(FaultId(1), 400_000, kind));
     let behind = ClockFault::BehindAtBoot { by_ms: LARGE_ERROR_MS.unsigned_abs() };
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(behind)));

@@ -1,6 +1,6 @@
 //! Tests parallel connections and a node's connection to itself. Each end detects a close independently.
 
-use crate::support::{fault_during, idle_plan};
+use crate::support::{crash_of, fault_during, idle_plan, outcome_of};
 use futures_util::future::BoxFuture;
 use groundhog_sim::internal::plan::{Death, FaultKind, LinkFault, LinkPlan};
 use groundhog_sim::internal::program::{Act, Burst};
@@ -11,7 +11,6 @@ use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, Entry, Plan, PlanError};
 use groundhog_sim::program::{Peer, Program, Work, protected};
 use groundhog_sim::protection::{Protected, Protection, Setup};
-use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use std::sync::{Arc, Mutex};
 
@@ -142,7 +141,7 @@ fn callbacks_during(kind: FaultKind) -> Vec<TimedCallback> {
     let mut plan =
         three_link_plan(Recording { inner: protected(AcceptAll), callbacks: Arc::clone(&callbacks) }.into());
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, kind));
-    let outcome = run(&plan, RunOptions::default()).expect("the plan can be run");
+    let outcome = outcome_of(&plan);
     assert!(outcome.has_passed(), "{:?}", outcome.violations);
     let mut callbacks = std::mem::take(&mut *callbacks.lock().unwrap());
     let fault_index = callbacks.partition_point(|(at_us, _)| *at_us < FAULT_START_US);
@@ -187,7 +186,7 @@ fn the_closing_end_notices_immediately_and_the_other_after_the_latency() {
 
 #[test]
 fn a_process_crash_is_noticed_promptly_and_a_power_failure_only_after_the_reboot() {
-    let crash = |death| FaultKind::Crash { node: NodeId(1), death, down_us: 100_000, survivors: None };
+    let crash = |death| crash_of(NodeId(1), death, 100_000);
     for (death, noticed_us) in [(Death::Process, FAULT_START_US + LATENCY_US), (Death::Power, 1_200_000)] {
         let callbacks = callbacks_during(crash(death));
         let is_close = |(_, callback): &TimedCallback| matches!(callback, Callback::Closed(_));
@@ -215,7 +214,7 @@ fn a_protections_timer_fires_at_its_deadline() {
     let mut plan =
         three_link_plan(Recording { inner: protected(AcceptAll), callbacks: Arc::clone(&callbacks) }.into());
     plan.actions.push(send_to_itself(1));
-    run(&plan, RunOptions::default()).expect("the plan can be run");
+    outcome_of(&plan);
     assert_eq!(
         callbacks.lock().unwrap().last(),
         Some(&(SEND_US + TIMER_DELAY_US, Callback::TimerFired { number: TIMER_NUMBER }))
@@ -226,7 +225,7 @@ fn a_protections_timer_fires_at_its_deadline() {
 fn a_node_sends_to_itself() {
     let mut plan = three_link_plan(protected(AcceptAll));
     plan.actions.push(send_to_itself(10));
-    let outcome = run(&plan, RunOptions::default()).expect("the plan can be run");
+    let outcome = outcome_of(&plan);
     assert!(outcome.has_passed(), "{:?}", outcome.violations);
     assert_eq!(outcome.dispatched, 10);
 }

@@ -1,12 +1,12 @@
 //! Tests that each kind of crash happens at each kind of crash point, and that the node recovers.
 
 use crate::support::{
-    RecordedRun, TimelineLine, assert_faults_ended, metric_counts, one_way_plan, record_passing_run,
-    record_run, run_with_and_without,
+    RecordedRun, TimelineLine, assert_faults_ended, crash_of, metric_counts, one_way_plan,
+    record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Table;
-use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, When};
+use groundhog_sim::internal::plan::{CrashModel, Death, Fault, Phase, When};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
 
@@ -15,7 +15,7 @@ const DOWN_US: u64 = 100_000;
 const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 
 fn receiver_crash(at: When, death: Death) -> Fault {
-    let kind = FaultKind::Crash { node: RECEIVER, death, down_us: DOWN_US, survivors: None };
+    let kind = crash_of(RECEIVER, death, DOWN_US);
     Fault::new(FaultId(0), at, kind, None)
 }
 
@@ -139,8 +139,7 @@ fn a_crash_can_target_a_later_incarnation() {
 fn a_node_that_is_down_at_quiescence_boots_then() {
     let mut plan = one_way_plan();
     let mut fault = receiver_crash(When::Time { us: 1_900_000 }, Death::Power);
-    fault.kind =
-        FaultKind::Crash { node: RECEIVER, death: Death::Power, down_us: 10_000_000, survivors: None };
+    fault.kind = crash_of(RECEIVER, Death::Power, 10_000_000);
     plan.faults.push(fault);
     let recorded = record_passing_run(&plan);
     assert_faults_ended(&recorded);

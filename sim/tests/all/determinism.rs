@@ -1,8 +1,8 @@
 //! Tests that the plan alone determines a run, regardless of threads, other runs and observers.
 
 use crate::support::{
-    assert_faults_ended, burst, change_burst, fault_during, idle_plan, metric_counts, record_passing_run,
-    record_run,
+    action_at, assert_faults_ended, burst, change_burst, crash_of, fault_during, idle_plan, metric_counts,
+    outcome_of, record_passing_run, record_run,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_difference;
@@ -12,7 +12,7 @@ use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::{Cut, LastPoll, Outcome};
-use groundhog_sim::plan::{Action, Crypto, Plan};
+use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 use std::collections::BTreeMap;
@@ -40,18 +40,13 @@ fn busy_plan(seed: u64) -> Plan {
     // Node 1 changes its signing key. Later, an attacker replays one of its control frames on another lane.
     let frame =
         FrameName { origin: NodeId(1), destination: NodeId(0), class: Class::Control, sequence: 3, copy: 0 };
-    plan.actions.push(Action {
-        id: ActionId(100),
-        at_us: 200_000,
-        node: NodeId(1),
-        act: Act::RotateDelegatee {}.into(),
-    });
-    plan.actions.push(Action {
-        id: ActionId(101),
-        at_us: 400_000,
-        node: NodeId(1),
-        act: Act::Replay(Replay::of(frame, NodeId(0), Some(Class::Application))).into(),
-    });
+    plan.actions.push(action_at(ActionId(100), 200_000, NodeId(1), Act::RotateDelegatee {}));
+    plan.actions.push(action_at(
+        ActionId(101),
+        400_000,
+        NodeId(1),
+        Act::Replay(Replay::of(frame, NodeId(0), Some(Class::Application))),
+    ));
     plan.faults = one_fault_of_each_kind();
     plan.quiesce_us = 700_000;
     plan.end_us = 1_000_000;
@@ -59,8 +54,7 @@ fn busy_plan(seed: u64) -> Plan {
 }
 
 fn one_fault_of_each_kind() -> Vec<Fault> {
-    let crash =
-        |node, death| FaultKind::Crash { node: NodeId(node), death, down_us: 30_000, survivors: None };
+    let crash = |node, death| crash_of(NodeId(node), death, 30_000);
     let link = |fault| FaultKind::Link { from: NodeId(1), to: NodeId(0), number: None, one_way: true, fault };
     let disk = FaultKind::Disk {
         node: NodeId(1),
@@ -87,10 +81,6 @@ fn one_fault_of_each_kind() -> Vec<Fault> {
         faults.push(fault_during(FaultId(id), start_us..300_000, kind));
     }
     faults
-}
-
-fn outcome_of(plan: &Plan) -> Outcome {
-    run(plan, RunOptions::default()).expect("the plan runs")
 }
 
 fn fingerprint_of(plan: &Plan) -> [u8; 32] {
@@ -381,8 +371,7 @@ fn a_run_is_interrupted_from_outside() {
 
 #[test]
 fn a_plan_with_an_invalid_reference_is_rejected() {
-    let crash =
-        |node| FaultKind::Crash { node: NodeId(node), death: Death::Power, down_us: 0, survivors: None };
+    let crash = |node| crash_of(NodeId(node), Death::Power, 0);
     let stalled = LinkFault::StallChannel { channel: 4 };
     let link =
         FaultKind::Link { from: NodeId(0), to: NodeId(1), number: None, one_way: false, fault: stalled };

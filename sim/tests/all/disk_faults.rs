@@ -3,9 +3,9 @@
 //! Every fault is on the receiver's disk.
 
 use crate::support::{
-    END_US, QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, change_burst,
-    fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run, record_run,
-    run_with_and_without,
+    END_US, QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, change_burst, crash_of,
+    disk_fault_of, fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run,
+    record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
@@ -27,7 +27,7 @@ const ANY_OPERATION: &[Op] = &[];
 
 /// A fault that affects the first `count` matching operations.
 fn first_operations(count: u32, operations: &[Op], fault: DiskFault) -> FaultKind {
-    FaultKind::Disk { node: RECEIVER, fault, operations: operations.to_vec(), skip: 0, count }
+    disk_fault_of(RECEIVER, fault, operations, count)
 }
 
 /// A fault that affects every matching operation while it lasts.
@@ -161,7 +161,7 @@ fn faults_that_wait_for_the_same_step_all_begin() {
 
 /// Adds a crash of the receiver at 600 ms.
 fn with_crash(mut plan: Plan, death: Death) -> Plan {
-    let kind = FaultKind::Crash { node: RECEIVER, death, down_us: DOWN_US, survivors: None };
+    let kind = crash_of(RECEIVER, death, DOWN_US);
     plan.faults.push(Fault::new(FaultId(9), When::Time { us: CRASH_US }, kind, None));
     plan
 }
@@ -249,7 +249,7 @@ fn write_back_changes_what_survives_a_power_failure() {
     // Crash in the middle of a batch, before its directory is flushed.
     let at =
         When::Step { node: RECEIVER, life: Life(0), step: Step::TemporaryFlushed, table: None, count: 20 };
-    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Power, down_us: DOWN_US, survivors: None };
+    let kind = crash_of(RECEIVER, Death::Power, DOWN_US);
     plan.faults.push(Fault::new(FaultId(9), at, kind, None));
     // The timeline's line for the power failure, which counts the changes that were lost.
     let power_failure_line = |plan: &Plan| {
@@ -352,7 +352,7 @@ fn an_operation_in_flight_at_quiescence_is_not_affected() {
 /// Asserts that a second stream's 20 control messages are dispatched after quiescence.
 fn run_fault_during_reopen(kind: DiskFault, operation: Op, crash_at: When) -> RecordedRun {
     let mut plan = one_way_plan();
-    let crash = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us: DOWN_US, survivors: None };
+    let crash = crash_of(RECEIVER, Death::Process, DOWN_US);
     plan.faults.push(Fault::new(FaultId(9), crash_at, crash, None));
     let phase = groundhog_sim::internal::plan::Phase::Before;
     let at = When::Operation { node: RECEIVER, life: Life(1), operation: 0, phase };

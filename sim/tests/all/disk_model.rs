@@ -3,7 +3,7 @@
 //! Each test runs a small program on node 0, which sends its measurements to the test through a channel.
 //! Without jitter, the times are exact: by default a create takes 1 us and a flush 1,000 us.
 
-use crate::support::{fault_during, open_ended_fault};
+use crate::support::{crash_of, disk_fault_of, fault_during, open_ended_fault, outcome_of};
 use futures_util::future::join_all;
 use groundhog_engine::host::disk::{DiskPath, OpenOptions};
 use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, FaultKind};
@@ -11,7 +11,6 @@ use groundhog_sim::internal::world::DATA_DIRECTORY;
 use groundhog_sim::plan::{Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
-use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::FaultId;
 use serde_json::{Value, json};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -65,7 +64,7 @@ fn plan_for(program: impl Program, settings: Settings<'_>) -> Plan {
 
 /// Runs the plan, and returns the times that its program reported.
 fn reported_times_us((plan, receiver): (Plan, Receiver<u64>)) -> Vec<u64> {
-    let outcome = run(&plan, RunOptions::default()).unwrap();
+    let outcome = outcome_of(&plan);
     assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
     receiver.try_iter().collect()
 }
@@ -125,7 +124,7 @@ fn the_latency_bound_covers_a_full_queue() {
 #[test]
 fn a_crash_empties_the_queue() {
     let (mut plan, receiver) = flusher_plan(3, SERIAL);
-    let crash = FaultKind::Crash { node: NodeId(0), death: Death::Process, down_us: 10, survivors: None };
+    let crash = crash_of(NodeId(0), Death::Process, 10);
     plan.faults = vec![open_ended_fault(FaultId(0), 1_500, crash)];
     // One flush ends before the crash. The three of the next boot, timed from that boot, do not wait for the
     // other two.
@@ -152,13 +151,7 @@ fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
 #[test]
 fn a_slow_disk_delays_its_queue_only_until_faults_end() {
     let (mut plan, receiver) = flusher_plan(3, SERIAL);
-    let slow = FaultKind::Disk {
-        node: NodeId(0),
-        fault: DiskFault::Slow { factor: 100 },
-        operations: vec![DiskOperation::Flush],
-        skip: 0,
-        count: 3,
-    };
+    let slow = disk_fault_of(NodeId(0), DiskFault::Slow { factor: 100 }, &[DiskOperation::Flush], 3);
     plan.quiesce_us = 150_000;
     plan.faults = vec![fault_during(FaultId(0), 0..plan.quiesce_us, slow)];
     // The first flush takes 100 ms. The second is sped up when faults end at 150 ms, and the third is normal.
@@ -205,7 +198,7 @@ fn a_dsync_write_has_the_latency_and_the_faults_of_a_flush() {
             FaultKind::Disk { node: NodeId(0), fault: DiskFault::FailedFlush, operations, skip: 0, count: 1 };
         plan.faults = vec![fault_during(FaultId(0), 0..plan.quiesce_us, failure)];
         let plan = Plan::from_json_of(&plan.to_json(), &[plan.protection]).unwrap();
-        run(&plan, RunOptions::default()).unwrap();
+        outcome_of(&plan);
         // 8 us for the write, and 1,000 us for the flush.
         assert_eq!(results.try_recv(), Ok((1_008, byte)));
     }

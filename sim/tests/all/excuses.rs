@@ -1,6 +1,6 @@
 //! A fault excuses a program whose state is hidden only if the program serves without that fault.
 
-use crate::own_protection::outcome_of;
+use crate::support::outcome_of;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_sim::cases::UNSERVED;
 use groundhog_sim::outcome::Outcome;

@@ -3,7 +3,7 @@
 //! Each seed generates 12 actions and up to 8 faults for four nodes that are linked in a cycle.
 //! `GROUNDHOG_TEST_SEEDS` sets the number of seeds.
 
-use crate::support::{assert_faults_ended, idle_plan, record_run};
+use crate::support::{action_at, assert_faults_ended, crash_of, idle_plan, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{
@@ -50,7 +50,7 @@ fn random_trigger(rng: &mut ChaCha8Rng, node: NodeId) -> When {
 
 fn random_crash(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     let death = *[Death::Process, Death::Power].choose(rng).expect("the list is not empty");
-    FaultKind::Crash { node, death, down_us: rng.random_range(0..60_000), survivors: None }
+    crash_of(node, death, rng.random_range(0..60_000))
 }
 
 fn random_disk_fault(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
@@ -155,7 +155,7 @@ fn random_action(rng: &mut ChaCha8Rng, id: u32) -> Action {
             })
         }
     };
-    Action { id: ActionId(id), at_us, node: from, act: act.into() }
+    action_at(ActionId(id), at_us, from, act)
 }
 
 /// Whether the fault stalls a channel that its link does not have, which would make the plan invalid.

@@ -2,7 +2,7 @@
 //!
 //! Node 0 is the victim, and is linked to nodes 1 and 3.
 
-use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
+use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_sim::internal::protections::streams::{Act, Config, Flood, Forgery};
@@ -36,7 +36,7 @@ fn flood(attack: Attack) -> Action {
     let Attack { id, at_us, attacker, accounts } = attack;
     // Each flood has its own set of accounts.
     let flood = Flood { count: accounts, every_us: 100, bytes: 16, ..Flood::one(VICTIM, Class::Storage, id) };
-    Action { id: ActionId(id), at_us, node: attacker, act: Act::Flood(flood).into() }
+    action_at(ActionId(id), at_us, attacker, Act::Flood(flood))
 }
 
 fn change_flood(mut action: Action, change: impl FnOnce(&mut Flood)) -> Action {
@@ -149,7 +149,7 @@ fn a_timestamp_is_accepted_up_to_the_tolerance() {
 #[test]
 fn signals_are_charged_to_the_node_itself() {
     let signals = Act::Signalling { keys: 9, count: 8, every_us: 100 };
-    let signals = Action { id: ActionId(1), at_us: 100_000, node: VICTIM, act: signals.into() };
+    let signals = action_at(ActionId(1), 100_000, VICTIM, signals);
     let recorded = record_passing_run(&plan_with_slots(
         SMALL_SLOTS,
         vec![signals, burst(1, Class::Control).from(NodeId(1)).to(VICTIM).at_us(300_000).with_id(2)],
@@ -163,7 +163,7 @@ fn signals_are_charged_to_the_node_itself() {
 fn a_new_connection_takes_the_least_used_free_slot() {
     let reconnect = |id, at_us| {
         let act = Act::Reconnect { peer: VICTIM, after_us: 10_000 };
-        Action { id: ActionId(id), at_us, node: NodeId(1), act: act.into() }
+        action_at(ActionId(id), at_us, NodeId(1), act)
     };
     let actions = vec![
         flood(Attack { id: 1, at_us: 100_000, attacker: NodeId(1), accounts: 3 }),
@@ -185,7 +185,7 @@ fn a_new_connection_takes_the_least_used_free_slot() {
 fn a_restored_backup_makes_an_honest_node_fork_as_a_known_deviation() {
     // At 400 ms, node 1 is restored from a backup taken at 200 ms, so it signs the same sequences again.
     let restore = Act::PutBack { taken_us: 200_000, down_us: 20_000 };
-    let restore = Action { id: ActionId(3), at_us: 400_000, node: NodeId(1), act: restore.into() };
+    let restore = action_at(ActionId(3), 400_000, NodeId(1), restore);
     let actions = vec![
         burst(4, Class::E2e).from(NodeId(1)).to(VICTIM).at_us(100_000).with_id(1),
         burst(100, Class::E2e).from(NodeId(1)).to(VICTIM).at_us(300_000).with_id(2),

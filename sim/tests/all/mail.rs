@@ -1,12 +1,11 @@
 //! End-to-end tests of mail: holding, draining and taking it, with crashes and lost carriers.
 
-use crate::support::{burst, idle_plan, metric_counts, open_ended_fault};
+use crate::support::{action_at, burst, crash_of, idle_plan, metric_counts, open_ended_fault, outcome_of};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, Fault, FaultKind};
+use groundhog_sim::internal::plan::{Death, Fault};
 use groundhog_sim::internal::protections::streams::{Act, Config, MailAct, MailPlan};
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 
 const RECEIVER: NodeId = NodeId(0);
@@ -32,12 +31,9 @@ fn absent_receiver_plan(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
     plan.config.change(|config: &mut Config| config.mail = Some(mail));
     plan.actions =
         vec![burst(mails, Class::Application).from(SENDER).to(RECEIVER).at_us(200 * MS).with_id(0)];
-    plan.actions.extend((1..).zip(acts).map(|(id, (at_us, act))| Action {
-        id: ActionId(id),
-        at_us: *at_us,
-        node: RECEIVER,
-        act: Act::Mail(*act).into(),
-    }));
+    plan.actions.extend(
+        (1..).zip(acts).map(|(id, (at_us, act))| action_at(ActionId(id), *at_us, RECEIVER, Act::Mail(*act))),
+    );
     plan.faults = vec![receiver_outage(FaultId(0), 100 * MS..500 * MS)];
     plan.quiesce_us = 4_000 * MS;
     plan.end_us = 6_000 * MS;
@@ -47,12 +43,8 @@ fn absent_receiver_plan(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
 /// A process crash that keeps the receiver down for this span.
 fn receiver_outage(id: FaultId, span_us: std::ops::Range<u64>) -> Fault {
     let down_us = span_us.end - span_us.start;
-    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us, survivors: None };
+    let kind = crash_of(RECEIVER, Death::Process, down_us);
     open_ended_fault(id, span_us.start, kind)
-}
-
-fn outcome_of(plan: &Plan) -> Outcome {
-    run(plan, RunOptions::default()).unwrap()
 }
 
 fn mail_count(outcome: &Outcome, counter: &str) -> u64 {

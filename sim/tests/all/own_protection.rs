@@ -8,11 +8,11 @@ mod vpn;
 #[path = "../../../scenarios/own/vpn-window/src/window.rs"]
 mod window;
 
+use crate::support::outcome_of;
 use groundhog_engine::bugs::Bugs;
 use groundhog_sim::internal::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
 use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault};
 use groundhog_sim::invariants::InvariantSelection;
-use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate};
 use groundhog_sim::program::protected;
 use groundhog_sim::run::{RunError, RunOptions, run};
@@ -49,11 +49,6 @@ impl Runner for SequentialRunner {
         options.ledger.invariants = InvariantSelection::Ids([invariant.to_owned()].into());
         Ok(CandidateResult::of(&run(plan, options)?, invariant))
     }
-}
-
-/// Runs a plan with every invariant.
-pub fn outcome_of(plan: &Plan) -> Outcome {
-    run(plan, RunOptions::default()).expect("the plan can be run")
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests that several protections can run in one process, even if they have the same id.
 
-use crate::own_protection::{outcome_of, vpn_scenario};
+use crate::own_protection::vpn_scenario;
+use crate::support::outcome_of;
 use groundhog_sim::plan::{Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;

@@ -1,6 +1,8 @@
 //! Tests quotas: what passes, what is refused, and the effect of disk failures and crashes.
 
-use crate::support::{RecordedRun, burst, fault_during, idle_plan, metric_counts, record_passing_run};
+use crate::support::{
+    RecordedRun, burst, crash_of, fault_during, idle_plan, metric_counts, record_passing_run,
+};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{Death, DiskFault, Fault, FaultKind, When};
 use groundhog_sim::internal::protections::streams::{Config, Quota};
@@ -111,7 +113,7 @@ fn a_restart_forgets_what_an_origin_has_used() {
         Quota { messages_per_s: 1, ..PRODUCTION },
         vec![long_burst().at_us(100_000).with_id(0), long_burst().at_us(500_000).with_id(1)],
     );
-    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us: 20_000, survivors: None };
+    let kind = crash_of(RECEIVER, Death::Process, 20_000);
     plan.faults.push(Fault::new(FaultId(0), When::Time { us: 300_000 }, kind, None));
     // With a crash between the bursts, each finds a full bucket of 32.
     assert_eq!(record_passing_run(&plan).outcome.dispatched, 64);

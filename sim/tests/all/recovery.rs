@@ -2,7 +2,8 @@
 //! deliver again, that each loss has the right cause, and that a backlog may drain. Also tests that
 //! `std::time` shows simulated time.
 
-use crate::own_protection::{outcome_of, vpn_scenario};
+use crate::own_protection::vpn_scenario;
+use crate::support::outcome_of;
 use bytes::Bytes;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Scenario, generate};

@@ -1,13 +1,12 @@
 //! Tests the retirement of spent streams. The invariants must hold after a crash or disk failure at every
 //! point of the retiring batch: no record stays missing, and no message is dispatched twice.
 
-use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
+use crate::support::{RecordedRun, burst, crash_of, idle_plan, outcome_of, record_passing_run, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
 use groundhog_sim::internal::protections::streams::Config;
 use groundhog_sim::plan::{DiskProfile, Plan};
-use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
 
 const SENDER: NodeId = NodeId(0);
@@ -56,7 +55,7 @@ fn retirement_plan(disk: DiskProfile) -> Plan {
 }
 
 fn receiver_crash(id: FaultId, at: When, death: Death) -> Fault {
-    let kind = FaultKind::Crash { node: RECEIVER, death, down_us: 20_000, survivors: None };
+    let kind = crash_of(RECEIVER, death, 20_000);
     Fault::new(id, at, kind, None)
 }
 
@@ -85,7 +84,7 @@ fn crash_points(recorded: &RecordedRun, life: Life, from_us: u64) -> Vec<When> {
 fn assert_invariants_hold(plan: &Plan, faults: Vec<Fault>) {
     let mut plan = plan.clone();
     plan.faults = faults;
-    let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
+    let outcome = outcome_of(&plan);
     if outcome.has_passed() {
         return;
     }
@@ -208,9 +207,9 @@ fn an_engine_that_retires_never_or_too_early_is_detected_by_its_verdicts() {
     for (bug, at_us) in [("never-retired", SPENT_US), ("retired-too-early", 1_000_000)] {
         let mut plan = retirement_plan(DiskProfile::Strict);
         plan.actions.push(burst(1, Class::E2e).from(SENDER).to(RECEIVER).at_us(at_us).with_id(20));
-        assert!(run(&plan, RunOptions::default()).expect("the plan runs").has_passed());
+        assert!(outcome_of(&plan).has_passed());
         plan.bugs = vec![bug.to_owned()];
-        let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
+        let outcome = outcome_of(&plan);
         assert!(outcome.violations.iter().any(|violation| violation.invariant == "streams/verdict"), "{bug}");
     }
 }

@@ -3,8 +3,8 @@
 //! The ring is a Chord overlay. A member that leaves with a *hand-off* announces its departure and hands over
 //! its mail; otherwise it disappears as in a crash.
 
-use crate::support::ring::{SECOND_US, action_at, ring_plan};
-use crate::support::{burst, record_passing_run};
+use crate::support::ring::{SECOND_US, ring_plan};
+use crate::support::{action_at, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault, When};
 use groundhog_sim::internal::protections::streams::{Act, RingPlan, Route};

@@ -2,8 +2,8 @@
 //!
 //! Each flood sends one transaction from each of 20 new accounts.
 
-use crate::support::ring::{SECOND_US, action_at, ring_plan};
-use crate::support::{RecordedRun, burst, record_passing_run};
+use crate::support::ring::{SECOND_US, ring_plan};
+use crate::support::{RecordedRun, action_at, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
 use groundhog_sim::internal::accounts::account;
@@ -48,7 +48,7 @@ fn choose_roles(plan: &Plan) -> Roles {
 fn flood(id: ActionId, at_us: u64, roles: &Roles, forgery: Option<Forgery>) -> Action {
     let flood =
         Flood { count: 20, every_us: 100, bytes: 16, forgery, ..Flood::one(roles.victim, Class::Storage, 1) };
-    Action { id, at_us, node: roles.adversary, act: Act::Flood(flood).into() }
+    action_at(id, at_us, roles.adversary, Act::Flood(flood))
 }
 
 /// A plan with small slot limits, the attacker's actions, and a later message from each of the victim's

@@ -1,8 +1,8 @@
 //! Tests mail on a ring. It is held where its route ends, and handed off when another member becomes
 //! responsible for it.
 
-use crate::support::ring::{SECOND_US, action_at, ring_plan};
-use crate::support::{RecordedRun, burst, record_passing_run};
+use crate::support::ring::{SECOND_US, ring_plan};
+use crate::support::{RecordedRun, action_at, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::accounts::account;
 use groundhog_sim::internal::protections::streams::ring::Order;

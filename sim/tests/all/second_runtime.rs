@@ -2,7 +2,7 @@
 //! node's disk, so both sign the same sequences. The tests check the receiver's verdicts, the tolerated
 //! deviations, and the second runtime's start and end.
 
-use crate::support::{RecordedRun, burst, idle_plan, record_passing_run};
+use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::protections::streams::Act;
 use groundhog_sim::plan::{Action, Plan};
@@ -19,7 +19,7 @@ const SIGNED_TWICE_POINT: &str = "allocator/two-at-once";
 /// Starts `COPY` as a second runtime, for `lasts_us` or else until the end of the run.
 fn start_copy(id: ActionId, at_us: u64, lasts_us: Option<u64>) -> Action {
     let act = Act::SecondRuntime { of: ORIGINAL, lasts_us };
-    Action { id, at_us, node: COPY, act: act.into() }
+    action_at(id, at_us, COPY, act)
 }
 
 /// The number of messages that each runtime sends once both are running.
@@ -133,7 +133,7 @@ fn an_invalid_second_runtime_is_rejected_with_a_reason() {
     assert_eq!(twice, "action 1: node 3 starts as a copy 2 times, but may only once");
     let chain = error_after(&|plan| {
         let act = Act::SecondRuntime { of: COPY, lasts_us: None };
-        plan.actions.push(Action { id: ActionId(4), at_us: 500_000, node: NodeId(2), act: act.into() });
+        plan.actions.push(action_at(ActionId(4), 500_000, NodeId(2), act));
     });
     assert_eq!(chain, "action 4: node 3 is itself a copy of another node");
 }

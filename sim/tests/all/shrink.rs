@@ -4,6 +4,7 @@
 //! shrinker reduces [`large_plan`] to. No simulation runs. A result is *one-minimal* if removing any single
 //! action or fault loses the violation.
 
+use crate::support::crash_of;
 use groundhog_sim::internal::explore::SCHEDULE_SEEDS;
 use groundhog_sim::internal::explore::shrink::{
     CandidateResult, Flaky, Hints, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, Stage, shrink,
@@ -88,7 +89,7 @@ fn large_plan() -> Plan {
     for id in 0..8 {
         let node = NodeId(id % nodes);
         let at = When::Time { us: 1_000 * u64::from(id) };
-        let kind = FaultKind::Crash { node, death: Death::Power, down_us: 4_321, survivors: None };
+        let kind = crash_of(node, Death::Power, 4_321);
         plan.faults.push(Fault::new(FaultId(id.into()), at, kind, None));
     }
     plan

@@ -3,12 +3,12 @@
 //!
 //! `GROUNDHOG_STORAGE_SEEDS` sets the number of random plans.
 
-use crate::support::{burst, idle_plan, record_passing_run};
+use crate::support::{burst, crash_of, disk_fault_of, idle_plan, outcome_of, record_passing_run};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{CrashModel, Death, DiskFault, DiskOperation, Fault, FaultKind, When};
 use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
 use groundhog_sim::plan::{Action, DiskProfile, Plan};
-use groundhog_sim::run::{RunOptions, run, run_explained};
+use groundhog_sim::run::{RunOptions, run_explained};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -35,7 +35,7 @@ fn add_fault(plan: &mut Plan, from_us: u64, until_us: Option<u64>, kind: FaultKi
 }
 
 fn add_crash(plan: &mut Plan, at_us: u64, node: NodeId, death: Death) {
-    add_fault(plan, at_us, None, FaultKind::Crash { node, death, down_us: 0, survivors: None });
+    add_fault(plan, at_us, None, crash_of(node, death, 0));
 }
 
 /// Two streams that send before, during and after the faults, with replays of their first messages.
@@ -68,14 +68,8 @@ fn add_random_fault(plan: &mut Plan, rng: &mut ChaCha8Rng) {
     let node = target.holder();
     let from_us = rng.random_range(0..45_000);
     let until_us = from_us + rng.random_range(1..12_000);
-    // An empty list of operations means every kind, and a count of 0 means no limit.
-    let disk_fault = |fault, operations: &[DiskOperation], count| FaultKind::Disk {
-        node,
-        fault,
-        operations: operations.to_vec(),
-        skip: 0,
-        count,
-    };
+    let disk_fault =
+        |fault, operations: &[DiskOperation], count| disk_fault_of(node, fault, operations, count);
     match rng.random_range(0..8) {
         0..3 => add_fault(
             plan,
@@ -138,7 +132,7 @@ fn random_storage_faults_lead_only_to_named_deviations() {
         for _ in 0..rng.random_range(1..6) {
             add_random_fault(&mut plan, &mut rng);
         }
-        let outcome = run(&plan, RunOptions::default()).unwrap();
+        let outcome = outcome_of(&plan);
         deviations.extend(outcome.deviations.keys().copied());
         if let Some(violation) = outcome.violations.first() {
             let plan = serde_json::to_string(&plan).unwrap();
@@ -211,6 +205,6 @@ fn a_disk_fault_takes_effect_only_if_it_strikes() {
             None,
             FaultKind::Disk { node: RECEIVER, fault, operations: Vec::new(), skip, count: 1 },
         );
-        assert_eq!(run(&plan, RunOptions::default()).unwrap().fault_spans.len(), expected_spans);
+        assert_eq!(outcome_of(&plan).fault_spans.len(), expected_spans);
     }
 }

@@ -3,11 +3,11 @@
 //! A *store act* changes a node's files from outside, as an operator or a failing disk would. The node is
 //! usually stopped meanwhile, and finds the damage when it reopens its store.
 
-use crate::support::{RecordedRun, burst, idle_plan, record_passing_run, record_run};
+use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run, record_run};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{Death, Fault, FaultKind, Phase, Survivors, When};
 use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
-use groundhog_sim::plan::{Action, Plan};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 
 const SENDER: NodeId = NodeId(0);
@@ -29,7 +29,7 @@ fn plan_with_act(act: StoreAct, stopped_us: u64) -> Plan {
     let frame =
         FrameName { origin: SENDER, destination: RECEIVER, class: Class::Control, sequence: 0, copy: 0 };
     let replay = Act::Replay(Replay::of(frame, RECEIVER, None));
-    plan.actions.push(Action { id: ActionId(4), at_us: 450_000, node: SENDER, act: replay.into() });
+    plan.actions.push(action_at(ActionId(4), 450_000, SENDER, replay));
     let node = act.records().first().map_or(RECEIVER, RecordOf::holder);
     let kind = OwnFault::Store { node, act, stopped_us }.into();
     plan.faults.push(Fault::new(FaultId(0), When::Time { us: ACT_US }, kind, None));

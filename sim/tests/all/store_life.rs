@@ -1,21 +1,16 @@
 //! Tests clean shutdowns, and disk errors that follow other ones.
 
 use crate::support::{
-    QUIESCE_US, RecordedRun, assert_faults_ended, fault_during, one_way_plan, open_ended_fault,
-    record_passing_run,
+    QUIESCE_US, RecordedRun, assert_faults_ended, disk_fault_of, fault_during, one_way_plan,
+    open_ended_fault, outcome_of, record_passing_run,
 };
 use groundhog_sim::internal::plan::{DiskFault, DiskOperation, FaultKind};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};
 use serde_json::{Value, json};
 
 const RECEIVER: NodeId = NodeId(1);
 const SHUTDOWN_US: u64 = 320_000;
-
-fn disk_fault(fault: DiskFault, operations: Vec<DiskOperation>, count: u32) -> FaultKind {
-    FaultKind::Disk { node: RECEIVER, fault, operations, skip: 0, count }
-}
 
 fn shutdown(fields: &Value) -> FaultKind {
     let mut fault = json!({ "kind": "shutdown", "node": RECEIVER, "stopped_us": 1_000 });
@@ -26,7 +21,7 @@ fn shutdown(fields: &Value) -> FaultKind {
 /// Shuts the receiver down while its disk hangs, with one batch in flight and another gathering.
 fn run_shutdown(disk_hangs_until_us: u64) -> RecordedRun {
     let mut plan = one_way_plan();
-    let stuck = disk_fault(DiskFault::Stuck { fails: false }, Vec::new(), 0);
+    let stuck = disk_fault_of(RECEIVER, DiskFault::Stuck { fails: false }, &[], 0);
     plan.faults.push(fault_during(FaultId(0), 300_000..disk_hangs_until_us, stuck));
     plan.faults.push(open_ended_fault(FaultId(1), SHUTDOWN_US, shutdown(&json!({}))));
     let recorded = record_passing_run(&plan);
@@ -69,7 +64,7 @@ fn an_invalid_shutdown_is_rejected() {
 #[test]
 fn second_errors_follow_an_injected_one_until_the_faults_end() {
     let mut plan = one_way_plan();
-    let failed_write = disk_fault(DiskFault::Error, vec![DiskOperation::Write], 1);
+    let failed_write = disk_fault_of(RECEIVER, DiskFault::Error, &[DiskOperation::Write], 1);
     plan.faults.push(open_ended_fault(FaultId(0), 300_000, failed_write));
     assert_eq!(record_passing_run(&plan).faulty_disk_results(), 1);
 
@@ -79,7 +74,7 @@ fn second_errors_follow_an_injected_one_until_the_faults_end() {
     let recorded = record_passing_run(&plan);
     assert!(recorded.faulty_disk_results() > 1);
     // The outcome lists the planned fault, and each second error.
-    let spans = run(&plan, RunOptions::default()).unwrap().fault_spans;
+    let spans = outcome_of(&plan).fault_spans;
     assert_eq!(spans.len(), recorded.faulty_disk_results());
     assert_eq!(recorded.dispatched_between(QUIESCE_US, 2 * QUIESCE_US), 50);
 }
@@ -87,7 +82,7 @@ fn second_errors_follow_an_injected_one_until_the_faults_end() {
 #[test]
 fn a_second_error_can_fail_the_read_of_the_note() {
     let mut plan = one_way_plan();
-    let failed_writes = disk_fault(DiskFault::Error, vec![DiskOperation::Write], 40);
+    let failed_writes = disk_fault_of(RECEIVER, DiskFault::Error, &[DiskOperation::Write], 40);
     plan.faults.push(open_ended_fault(FaultId(0), 100_000, failed_writes));
     plan.faults.push(open_ended_fault(FaultId(1), SHUTDOWN_US, shutdown(&json!({}))));
     let mut fields = serde_json::to_value(&plan).unwrap();
@@ -95,7 +90,7 @@ fn a_second_error_can_fail_the_read_of_the_note() {
     fields["groundhog_crashes"] = json!({ "store_note": true });
     let plan = Plan::from_json(&fields.to_string()).unwrap();
     let fails_read = |seed| {
-        let outcome = run(&Plan { seed, ..plan.clone() }, RunOptions::default()).unwrap();
+        let outcome = outcome_of(&Plan { seed, ..plan.clone() });
         assert_eq!(outcome.violations, []);
         outcome.fault_spans.iter().any(|span| span.label.contains("failed read"))
     };

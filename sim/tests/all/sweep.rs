@@ -1,7 +1,7 @@
 //! Tests the crash sweep: a small group commit passes at every crash point, injected bugs are found, and each
 //! finding is an ordinary plan.
 
-use crate::support::{burst, idle_plan};
+use crate::support::{burst, idle_plan, outcome_of};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::explore::sweep::{
@@ -12,7 +12,7 @@ use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, 
 use groundhog_sim::internal::world::probe::Point;
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, DiskProfile, Plan};
-use groundhog_sim::run::{RunError, RunOptions, run, run_probed};
+use groundhog_sim::run::{RunError, RunOptions, run_probed};
 use groundhog_sim::units::{FaultId, Life, NodeId};
 use std::ops::Range;
 
@@ -209,7 +209,7 @@ fn nested_crashes_during_recovery_pass_and_keep_their_coverage() {
 #[test]
 fn probing_does_not_change_the_fingerprint() {
     let plan = group_commit_plan(DiskProfile::Strict);
-    let unprobed = run(&plan, RunOptions::default()).expect("the plan runs");
+    let unprobed = outcome_of(&plan);
     for node in [SENDER, RECEIVER] {
         for (life, opening) in [(Life(0), false), (Life(0), true), (Life(1), true)] {
             let life = ProbedIncarnation {
@@ -374,14 +374,14 @@ fn assert_found(cases: &[(&str, &str, NodeId, u8)]) {
     for &(bug, invariant, node, depth) in cases {
         let plan = first_failing_plan(bug, invariant, node, depth);
         let plan = Plan::from_json(&plan.to_json()).expect("an ordinary plan");
-        let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
+        let outcome = outcome_of(&plan);
         assert!(
             outcome.violations.iter().any(|violation| violation.invariant == invariant),
             "{bug}: {:?}",
             plan.faults
         );
         let without_bug = Plan { bugs: Vec::new(), ..plan };
-        assert!(run(&without_bug, RunOptions::default()).expect("the plan runs").has_passed(), "{bug}");
+        assert!(outcome_of(&without_bug).has_passed(), "{bug}");
     }
 }
 

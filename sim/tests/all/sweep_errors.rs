@@ -1,12 +1,13 @@
 //! Tests the sweep with disk errors on a third-party program.
 
+use crate::support::outcome_of;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_sim::internal::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
 use groundhog_sim::internal::explore::sweep::{Settings, Survey};
 use groundhog_sim::plan::{DiskProfile, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
-use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::run::RunOptions;
 use serde_json::json;
 
 /// Creates a file for each packet, and flushes its directory.
@@ -107,7 +108,7 @@ fn an_ignored_error_is_found_only_with_errors_and_its_plan_fails_again() {
     assert!(sweep(&plan, 0, 1).findings.broken.is_empty());
     let history = &sweep(&plan, 1, 0).findings.broken["program/acted-once"].history;
     assert!(history.to_string().contains("(flush directory), then power failure"), "{history}");
-    let outcome = run(&history.added_to(&plan), RunOptions::default()).expect("the plan runs");
+    let outcome = outcome_of(&history.added_to(&plan));
     assert_eq!(outcome.violations[0].invariant, "program/acted-once");
 }
 
@@ -118,8 +119,5 @@ fn a_crash_follows_a_result_after_which_the_disk_is_idle() {
     let history = &sweep(&plan, 0, 0).findings.broken["program/acted-once"].history;
     assert!(history.to_string().contains("after result"), "{history}");
     let crashing = history.added_to(&plan);
-    assert_eq!(
-        run(&crashing, RunOptions::default()).expect("it runs").violations[0].invariant,
-        "program/acted-once"
-    );
+    assert_eq!(outcome_of(&crashing).violations[0].invariant, "program/acted-once");
 }

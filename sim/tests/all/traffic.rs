@@ -1,6 +1,7 @@
 //! Steady traffic with a third-party protection that has no code for it.
 
-use crate::own_protection::{outcome_of, vpn_scenario};
+use crate::own_protection::vpn_scenario;
+use crate::support::outcome_of;
 use groundhog_sim::figures::Shape;
 use groundhog_sim::internal::latency::LADDER;
 use groundhog_sim::internal::plan::Notation;

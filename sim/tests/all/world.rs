@@ -1,11 +1,9 @@
 //! Tests that every message is dispatched exactly once: directly, relayed, reordered or replayed.
 
-use crate::support::{burst, idle_plan, instant_fault, record_passing_run};
+use crate::support::{action_at, burst, crash_of, idle_plan, instant_fault, outcome_of, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, FaultKind};
+use groundhog_sim::internal::plan::Death;
 use groundhog_sim::internal::protections::streams::{Act, FrameName, Replay};
-use groundhog_sim::plan::Action;
-use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 
 #[test]
@@ -13,7 +11,7 @@ fn every_message_of_a_quiet_world_is_dispatched_once() {
     let mut plan = idle_plan(3);
     plan.actions.push(burst(50, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
     plan.actions.push(burst(50, Class::Control).from(NodeId(1)).to(NodeId(2)).at_us(100_000).with_id(1));
-    let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
+    let outcome = outcome_of(&plan);
     assert!(outcome.has_passed(), "{:#?}", outcome.violations);
     assert_eq!((outcome.intended, outcome.dispatched), (100, 100));
 }
@@ -75,9 +73,9 @@ fn a_replayed_frame_is_never_dispatched_again() {
     ];
     for (id, PlannedReplay { at_us, attacker, frame, lane }) in (1..).zip(replays) {
         let act = Act::Replay(Replay::of(frame, destination, lane));
-        plan.actions.push(Action { id: ActionId(id), at_us, node: attacker, act: act.into() });
+        plan.actions.push(action_at(ActionId(id), at_us, attacker, act));
     }
-    let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 10_000, survivors: None };
+    let crash = crash_of(NodeId(1), Death::Power, 10_000);
     plan.faults.push(instant_fault(FaultId(0), 400_000, crash));
     let recorded = record_passing_run(&plan);
     assert_eq!(recorded.events("dispatch").count(), 20);

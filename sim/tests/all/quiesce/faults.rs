@@ -1,6 +1,7 @@
 //! Builds and generates faults of every kind.
 
 use super::{MAX_CLOCK_ERROR_MS, NODES, QUIESCE_US};
+use crate::support::crash_of;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{
@@ -99,8 +100,8 @@ pub(super) fn fault_kind(index: usize, params: FaultParams) -> FaultKind {
     let two_way_link = |fault| link(false, fault);
     let clock = |fault| FaultKind::Clock { node, fault };
     match index {
-        0 => FaultKind::Crash { node, death: Death::Process, down_us: large.into(), survivors: None },
-        1 => FaultKind::Crash { node, death: Death::Power, down_us: large.into(), survivors: None },
+        0 => crash_of(node, Death::Process, large.into()),
+        1 => crash_of(node, Death::Power, large.into()),
         2 => OwnFault::StallHandler { node, class: Class::ALL[usize::from(small % 4)] }.into(),
         3 => FaultKind::SlowProcessor { node, factor: large.max(2) },
         4 => disk(DiskFault::Error),

@@ -9,7 +9,8 @@ use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::Shape;
 use groundhog_sim::internal::latency::Latency;
 use groundhog_sim::internal::plan::{
-    ClockPlan, Costs, DiskLatency, Fault, FaultKind, LinkPlan, NodePlan, Profile, When,
+    ClockPlan, Costs, Death, DiskFault, DiskLatency, DiskOperation, Fault, FaultKind, LinkPlan, NodePlan,
+    Profile, When,
 };
 use groundhog_sim::internal::protections::streams::{Act, Burst, Config, Route};
 use groundhog_sim::outcome::Outcome;
@@ -161,13 +162,13 @@ impl BurstBuilder {
 
     /// Returns the finished action.
     pub fn with_id(self, id: u32) -> Action {
-        Action {
-            id: ActionId(id),
-            at_us: self.start_us,
-            node: self.sender,
-            act: Act::Send(self.burst).into(),
-        }
+        action_at(ActionId(id), self.start_us, self.sender, Act::Send(self.burst))
     }
+}
+
+/// An action that `node` performs at `at_us`.
+pub fn action_at(id: ActionId, at_us: u64, node: NodeId, act: Act) -> Action {
+    Action { id, at_us, node, act: act.into() }
 }
 
 /// Changes the burst that `action` sends. Does nothing to other kinds of action.
@@ -232,6 +233,11 @@ impl RecordedRun {
     }
 }
 
+/// Runs a plan with every invariant.
+pub fn outcome_of(plan: &Plan) -> Outcome {
+    run(plan, RunOptions::default()).expect("the plan runs")
+}
+
 /// Runs a plan with every invariant, and keeps its timeline.
 pub fn record_run(plan: &Plan) -> RecordedRun {
     let lines = Arc::new(Mutex::new(Vec::new()));
@@ -288,6 +294,17 @@ pub fn assert_faults_ended(recorded: &RecordedRun) {
             || line.text.ends_with("(fault)");
         assert!(!is_fault_effect, "after quiescence: {}", line.text);
     }
+}
+
+/// A crash after which the node is down for `down_us`.
+pub fn crash_of(node: NodeId, death: Death, down_us: u64) -> FaultKind {
+    FaultKind::Crash { node, death, down_us, survivors: None }
+}
+
+/// A fault that affects the first `count` matching operations, or all of them if `count` is 0. An empty list of
+/// operations matches every kind that the fault can affect.
+pub fn disk_fault_of(node: NodeId, fault: DiskFault, operations: &[DiskOperation], count: u32) -> FaultKind {
+    FaultKind::Disk { node, fault, operations: operations.to_vec(), skip: 0, count }
 }
 
 /// A fault that is active during a span of true time.

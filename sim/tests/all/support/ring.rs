@@ -2,10 +2,9 @@
 //! links.
 
 use super::idle_plan;
-use groundhog_sim::internal::protections::streams::{Act, LinkTemplate, RingPlan};
-use groundhog_sim::plan::{Action, Entry, Plan};
+use groundhog_sim::internal::protections::streams::{LinkTemplate, RingPlan};
+use groundhog_sim::plan::{Entry, Plan};
 use groundhog_sim::protections::streams::Own;
-use groundhog_sim::units::{ActionId, NodeId};
 
 /// A second, in microseconds.
 pub const SECOND_US: u64 = 1_000_000;
@@ -31,9 +30,4 @@ pub fn ring_plan(nodes: u16) -> Plan {
     };
     let own = Entry::of(&Own { ring: Some(ring) });
     Plan { links: Vec::new(), own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..idle_plan(nodes) }
-}
-
-/// An action that `node` performs at `at_us`.
-pub fn action_at(id: ActionId, at_us: u64, node: NodeId, act: Act) -> Action {
-    Action { id, at_us, node, act: act.into() }
 }
