@@ -105,7 +105,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         .map(|invariant| invariant.about)
         .chain([DELIVERS, RESOURCES, READY, REST, RESTART])
         .collect(),
-    deviations: invariants::deviations::DEVIATIONS.iter().map(|(_, deviation)| *deviation).collect(),
+    deviations: invariants::deviations::DEVIATIONS.to_vec(),
     coverage: [
         coverage::COVERAGE_POINTS,
         coverage::combined::POINTS,

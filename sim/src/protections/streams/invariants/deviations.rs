@@ -16,59 +16,33 @@ pub(super) const STORE_REMOVED: &str = "store-removed";
 pub(super) use super::at_most_once::CLEARED_RECEIVER;
 pub(super) use super::delivered::CLEARED_SENDER;
 
-/// The kind of effect that leads to a deviation. It only classifies the entries of `DEVIATIONS`, and does not
-/// decide what is excused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DeviationCause {
-    /// A flush reported success without making a change durable.
-    LyingFlush,
-    /// A flipped bit, a bad sector or a misdirected write damaged a file.
-    Damage,
-    /// A backup was restored, or a second runtime signed for the same account.
-    PutBack,
-    /// A read failed while the store was being opened.
-    FailedRead,
-    /// A record was damaged, moved or removed externally.
-    RecordTouched,
-    /// A sender's record was cleared, or removed with its store.
-    SenderCleared,
-    /// The store's directory was removed while its node was running.
-    StoreRemoved,
-}
-
-/// Builds `DEVIATIONS`. An entry has the form `ID, under Cause, "explanation", from "invariant" ...;`. The
-/// `under` part is optional, and `from` lists the invariants that tolerate the deviation.
+/// Builds `DEVIATIONS`. An entry has the form `ID, "explanation", from "invariant" ...;`, in which `from` lists the
+/// invariants that tolerate the deviation.
 macro_rules! deviations {
-    ($($id:expr, $(under $cause:ident,)? $means:literal, from $($invariant:literal)+;)*) => {
-        /// Every tolerated deviation, with the kind of effect on a file that leads to it, if there is a
-        /// single one.
-        pub const DEVIATIONS: &[(Option<DeviationCause>, Deviation)] = &[$(
-            (
-                // The array is `[Some(cause), None]` if the entry has a cause, and otherwise `[None]`.
-                [$(Some(DeviationCause::$cause),)? None][0],
-                Deviation { id: $id, means: $means, invariants: &[$($invariant),+] },
-            ),
-        )*];
+    ($($id:expr, $means:literal, from $($invariant:literal)+;)*) => {
+        /// Every tolerated deviation.
+        pub const DEVIATIONS: &[Deviation] =
+            &[$(Deviation { id: $id, means: $means, invariants: &[$($invariant),+] },)*];
     };
 }
 
 deviations! {
-    ROLLED_BACK, under LyingFlush,
+    ROLLED_BACK,
         "A disk that reports a flush as done, but has not written the data, can lose it in a power failure. The engine cannot prevent that.",
         from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/namespace-once"
             "streams/old-or-new" "streams/available" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release"
             "store/markers";
-    DAMAGED_RECORD, under Damage,
+    DAMAGED_RECORD,
         "A stream whose record was damaged on disk is refused until an operator clears it.",
         from "streams/old-or-new" "streams/available" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release"
             "store/markers";
     "damaged-epoch",
         "No longer tolerated: a damaged boot counter is detected, and its namespace does not open. Scenarios and plans may still name it.",
         from "streams/namespace-once";
-    UNREADABLE_RECORD, under FailedRead,
+    UNREADABLE_RECORD,
         "A stream whose record could not be read when the store was opened is refused until the node restarts.",
         from "streams/available";
-    TWO_ALLOCATORS, under PutBack,
+    TWO_ALLOCATORS,
         "If two copies of a node run at once, or a sender is restored from a backup, the same sequence numbers are signed twice, so an honest stream looks forked. A receiver that is restored from a backup may dispatch again the transactions that it admitted after the backup.",
         from "streams/at-most-once" "streams/one-digest" "streams/honest" "streams/namespace-once";
     super::slots::NEWCOMER,
@@ -86,20 +60,20 @@ deviations! {
     super::conservation::CANCELLED_CALLER,
         "If a caller cancels a reservation or an admission, the engine still carries it out, but the message is not sent or dispatched, and is lost.",
         from "streams/conservation";
-    UNAVAILABLE_STREAM, under RecordTouched,
+    UNAVAILABLE_STREAM,
         "A stream whose record was damaged, moved or removed externally is refused until an operator clears it.",
         from "streams/available";
-    CHANGED_EXTERNALLY, under RecordTouched,
+    CHANGED_EXTERNALLY,
         "An operator or a restored backup has changed a record, so the disk no longer shows what the node had made durable.",
         from "streams/old-or-new" "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers"
             "streams/store-bounds";
     CLEARED_RECEIVER,
         "After an operator clears a receiver's record, its stream starts again, and transactions that have not expired may be dispatched once more.",
         from "streams/at-most-once";
-    CLEARED_SENDER, under SenderCleared,
+    CLEARED_SENDER,
         "After an operator clears a sender's record, its stream starts again at sequence 0. Its messages are refused as stale or as forks, and are lost, until their sequence numbers exceed those that the receiver has seen.",
         from "streams/one-digest" "streams/honest";
-    STORE_REMOVED, under StoreRemoved,
+    STORE_REMOVED,
         "If the store is removed while its node runs, every write fails until the node restarts. The node may still refuse replays from memory, although the records behind those verdicts are no longer on disk.",
         from "streams/lease" "streams/refusal-true" "streams/mail" "commit/release" "store/markers" "streams/store-bounds";
 }
@@ -111,13 +85,9 @@ mod tests {
 
     #[test]
     fn every_deviation_has_a_unique_id_and_names_existing_invariants() {
-        for (index, (_, deviation)) in DEVIATIONS.iter().enumerate() {
+        for (index, deviation) in DEVIATIONS.iter().enumerate() {
             assert!(!deviation.means.is_empty() && !deviation.invariants.is_empty(), "{}", deviation.id);
-            assert!(
-                DEVIATIONS[index + 1..].iter().all(|(_, other)| other.id != deviation.id),
-                "{}",
-                deviation.id
-            );
+            assert!(DEVIATIONS[index + 1..].iter().all(|other| other.id != deviation.id), "{}", deviation.id);
             for invariant in deviation.invariants {
                 assert!(catalogue::by_id(invariant).is_some(), "{} is from {invariant}", deviation.id);
             }
