@@ -15,13 +15,13 @@ pub use crate::terminal::nightly::terminal_nightly;
 pub use crate::text::table::table;
 pub use crate::text::{labelled, one_line, wrapped};
 pub use crate::totals::{cut_id, tested};
+pub use crate::unit::Unit;
 pub use crate::untested::not_tested;
 pub use crate::write::{write_comparison, write_nights, write_sizing};
 
 pub mod history {
     pub use crate::history::{
-        FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, RequiredUnit, ScenarioResults, figure_words,
-        metric_label,
+        FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words, metric_label,
     };
 }
 
@@ -37,7 +37,7 @@ pub mod requirement {
 }
 
 pub mod sizing {
-    pub use crate::sizing::{Metric, Search, SearchReport, TableReport, TimeChart, Trial, Unit};
+    pub use crate::sizing::{Metric, Search, SearchReport, TableReport, TimeChart, Trial};
 }
 
 pub mod timeline {

@@ -77,6 +77,7 @@ mod text;
 mod timeline;
 mod totals;
 mod trace;
+mod unit;
 mod untested;
 mod write;
 

@@ -6,9 +6,9 @@
 use crate::format::{count, counted, duration};
 use crate::limits;
 use crate::scenario_facts::ScenarioFacts;
-use crate::sizing::Unit;
 use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
+use crate::unit::Unit;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::internal::metrics::{Counts, Loss, Measurements, Period};
 use groundhog_sim::ledger::loss::LossCause;
@@ -229,7 +229,7 @@ pub(crate) fn format_period(ns: u64) -> String {
 }
 
 pub(crate) fn per_second(rate: f64) -> String {
-    Unit::PerSecond.format(rate)
+    Unit::PerSecond.format_round(rate)
 }
 
 /// The offered and the delivered rate during the measurement window.

@@ -2,7 +2,8 @@
 //!
 //! A search varies one scenario key to find the boundary at which the requirements stop holding.
 
-use crate::format::{decimal, measurement, round_duration};
+use crate::format::decimal;
+use crate::unit::Unit;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A metric that varies by at most this much has no chart.
@@ -137,32 +138,6 @@ impl Metric {
     /// Creates a metric without requirements.
     pub fn new(name: &str, unit: Unit) -> Self {
         Self { name: name.to_owned(), unit, bounds: Vec::new() }
-    }
-}
-
-/// The unit of a metric.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Unit {
-    /// Simulated time.
-    Nanoseconds,
-    /// A rate per simulated second.
-    PerSecond,
-    /// A share from 0 to 100.
-    Percent,
-    /// A plain number.
-    Count,
-}
-
-impl Unit {
-    pub(crate) fn format(self, value: f64) -> String {
-        match self {
-            _ if value.is_infinite() => "infinite".to_owned(),
-            Self::Nanoseconds => round_duration(value.round() as u64),
-            Self::PerSecond => format!("{}/s", measurement(value)),
-            Self::Percent => format!("{}%", measurement(value)),
-            Self::Count => measurement(value),
-        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Words for where the time of messages goes, and for what limits their throughput.
 
 use crate::format::duration;
-use crate::sizing::Unit;
+use crate::unit::Unit;
 use groundhog_sim::internal::metrics::{Measurements, Stage, StageTimes, Throughput, TimeSpent};
 use groundhog_sim::internal::plan::Resource;
 use std::cmp::Reverse;
@@ -61,12 +61,16 @@ fn describe_repeat(throughput: Throughput, completed: u64) -> Option<String> {
     let [_, before] = throughput.rates()?;
     let [offered, after] = Throughput { completed, ..throughput }.rates()?;
     Some(if after >= offered * KEEPS_UP_SHARE {
-        format!("all {}", Unit::PerSecond.format(offered))
+        format!("all {}", Unit::PerSecond.format_round(offered))
     } else if before > 0.0 {
         // Adding zero turns a negative zero into a positive one.
-        format!("{} ({:+}%)", Unit::PerSecond.format(after), (100.0 * (after / before - 1.0)).round() + 0.0)
+        format!(
+            "{} ({:+}%)",
+            Unit::PerSecond.format_round(after),
+            (100.0 * (after / before - 1.0)).round() + 0.0
+        )
     } else {
-        Unit::PerSecond.format(after)
+        Unit::PerSecond.format_round(after)
     })
 }
 

@@ -5,7 +5,7 @@
 #[expect(missing_docs, reason = "it is internal")]
 pub(crate) mod names;
 
-pub use crate::history::names::{RequiredUnit, figure_words, metric_label};
+pub use crate::history::names::{figure_words, metric_label};
 
 use crate::failure::{Exit, Failure};
 use crate::history::names::latency_key;

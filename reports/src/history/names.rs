@@ -5,6 +5,7 @@
 
 use crate::format::{count, duration, measurement};
 use crate::history::{RecordedFailure, ScenarioResults};
+use crate::unit::Unit;
 use groundhog_sim::internal::latency::LADDER;
 
 /// Separates a failure's name from each injected bug that was enabled.
@@ -64,16 +65,8 @@ pub(crate) const BASELINE_THROUGHPUT: &str = "baseline messages per minute";
 const REQUIRED_PREFIX: &str = "required ";
 const THRESHOLD_PREFIX: &str = "threshold of ";
 
-/// The unit of a requirement. The history stores integers, so all but times are in thousandths.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum RequiredUnit {
-    Nanoseconds,
-    Number,
-    Percent,
-    PerSecond,
-}
-
-impl RequiredUnit {
+// The history stores integers, so all values of requirements but times are in thousandths.
+impl Unit {
     const ALL: [Self; 4] = [Self::Nanoseconds, Self::Number, Self::Percent, Self::PerSecond];
 
     const fn key_suffix(self) -> &'static str {
@@ -96,12 +89,11 @@ impl RequiredUnit {
 }
 
 /// The text and the unit of the requirement whose value has this key, and the key of its threshold.
-pub(crate) fn requirement_of(key: &str) -> Option<(&str, RequiredUnit, String)> {
+pub(crate) fn requirement_of(key: &str) -> Option<(&str, Unit, String)> {
     let rest = key.strip_prefix(REQUIRED_PREFIX)?;
-    let split = |unit: RequiredUnit| {
-        Some((rest.strip_suffix(unit.key_suffix())?, unit, format!("{THRESHOLD_PREFIX}{rest}")))
-    };
-    RequiredUnit::ALL.into_iter().find_map(split)
+    let split =
+        |unit: Unit| Some((rest.strip_suffix(unit.key_suffix())?, unit, format!("{THRESHOLD_PREFIX}{rest}")));
+    Unit::ALL.into_iter().find_map(split)
 }
 
 /// The name of a metric for people. A threshold has none, because its requirement shows it.
@@ -110,8 +102,8 @@ pub fn metric_label(key: &str) -> Option<&str> {
 }
 
 impl ScenarioResults {
-    pub fn record_requirement(&mut self, text: &str, unit: RequiredUnit, value: f64, threshold: f64) {
-        let scale = if unit == RequiredUnit::Nanoseconds { 1.0 } else { 1e3 };
+    pub fn record_requirement(&mut self, text: &str, unit: Unit, value: f64, threshold: f64) {
+        let scale = if unit == Unit::Nanoseconds { 1.0 } else { 1e3 };
         for (prefix, number) in [(REQUIRED_PREFIX, value), (THRESHOLD_PREFIX, threshold)] {
             self.figures
                 .insert(format!("{prefix}{text}{}", unit.key_suffix()), (number * scale).round() as u64);

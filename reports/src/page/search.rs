@@ -121,7 +121,8 @@ fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Marku
             cells.push(trial.seeds.to_string().into());
         }
         for metric in metrics {
-            let text = trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value));
+            let text =
+                trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format_round(value));
             let mark = if trial.sparse.contains(&metric.name) { "~" } else { "" };
             cells.push(format!("{mark}{text}").into());
         }

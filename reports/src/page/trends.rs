@@ -7,10 +7,11 @@ use super::elements::section;
 use crate::format::{counted, duration};
 use crate::history::NightlyRun;
 use crate::history::names::{
-    BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, RequiredUnit, class_and_percentile, requirement_of,
+    BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, class_and_percentile, requirement_of,
 };
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
+use crate::unit::Unit;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -87,7 +88,7 @@ fn trends_of(nights: &[NightlyRun], scenario: &str) -> Vec<Trend> {
     for per_minute in throughput.values.iter_mut().flatten() {
         *per_minute = per_minute.saturating_mul(1_000) / 60;
     }
-    trends.push(of_fixed_seeds("Throughput", vec![throughput], RequiredUnit::PerSecond.formatter()));
+    trends.push(of_fixed_seeds("Throughput", vec![throughput], Unit::PerSecond.formatter()));
     for key in keys {
         if let Some((text, unit, threshold)) = requirement_of(key) {
             let series = vec![series("worst seed", key), series("threshold", &threshold)];

@@ -28,7 +28,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
     let values = report.searches.iter().flat_map(|search| search.measurements(metric));
     let scale = Scale::covering(values.map(|(_, value)| value)).including_zero();
     // The ticks of an axis over the values are round numbers, so they serve as the boundaries between shades.
-    let thresholds = scale.axis(MAX_THRESHOLDS, |value| metric.unit.format(value)).ticks;
+    let thresholds = scale.axis(MAX_THRESHOLDS, |value| metric.unit.format_round(value)).ticks;
     let title = format!("Heat map of {} by {} and {second_key}", metric.name, report.varied_key);
     let (mut plot, x_scale) = against_varied_key(report, &title, Axis::rows(report.searches.len()));
     plot.height = ROW_HEIGHT * report.searches.len() as u32;
@@ -48,7 +48,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
             let left = centres[..index].last().map_or(f64::MIN, |previous| previous.midpoint(centre));
             let right = centres.get(index + 1).map_or(f64::MAX, |next| next.midpoint(centre));
             let Shade { legend: name, colour, opacity } = shade(scale.coordinate(value), &thresholds);
-            let tooltip = format!("{} at {}", metric.unit.format(value), trial.label);
+            let tooltip = format!("{} at {}", metric.unit.format_round(value), trial.label);
             let bottom = top + 1.0;
             let y_range = (bottom, top + CELL_TOP);
             // A band is a filled rectangle, and its `name` is its entry in the legend.

@@ -6,7 +6,8 @@
 use super::axis::Scale;
 use super::theme::{Colour, FAILED, PASSED, SERIES};
 use super::{Axis, Band, Line, Marker, Plot, Tick, thresholds, to_f64};
-use crate::sizing::{Metric, Search, SearchReport, Trial, Unit};
+use crate::sizing::{Metric, Search, SearchReport, Trial};
+use crate::unit::Unit;
 use std::ops::Range;
 
 const MAX_Y_TICKS: usize = 8;
@@ -123,7 +124,7 @@ fn chart(report: &SearchReport, series: &[Series<'_>], extend: fn(Scale) -> Scal
     let values = series.iter().flat_map(|one| one.search.measurements(one.metric)).map(|(_, value)| value);
     let bound_values = bounds().map(|(_, bound)| *bound);
     let y_scale = extend(Scale::covering(values.clone().chain(bound_values)));
-    let mut y_axis = y_scale.axis(MAX_Y_TICKS, |value| metrics[0].unit.format(value));
+    let mut y_axis = y_scale.axis(MAX_Y_TICKS, |value| metrics[0].unit.format_round(value));
     if values.clone().any(f64::is_infinite) {
         make_room_for_infinity(&mut y_axis);
     }

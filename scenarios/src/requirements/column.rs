@@ -10,15 +10,11 @@ use super::scope::{Quantity, ScopedMetric, is_latency};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
 use crate::words::spelling::nearest;
-use groundhog_reports::internal::{duration, measurement, simulated};
+pub use groundhog_reports::internal::Unit;
 use groundhog_sim::internal::metrics::{EFFECT_PREFIX, LOCKOUT};
 use groundhog_sim::internal::plan::script;
 use groundhog_sim::metrics::MAIL_CLASS;
-use serde::Serialize;
 use std::collections::BTreeSet;
-
-/// Durations from an hour up are shown in hours or days.
-const HOUR_NS: f64 = 3.6e12;
 
 pub(super) const NS_PER_MS: f64 = 1e6;
 
@@ -38,31 +34,6 @@ const OPTIONAL_COUNTS: [&str; 10] = [
     "timeouts",
     "timeouts.requests",
 ];
-
-/// The unit of a measured value or a threshold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Unit {
-    Number,
-    Percent,
-    PerSecond,
-    Nanoseconds,
-}
-
-impl Unit {
-    /// Formats a value of this unit for people.
-    pub fn format(self, value: Option<f64>) -> String {
-        let Some(value) = value else { return "-".to_owned() };
-        match self {
-            _ if value.is_infinite() => "infinite".to_owned(),
-            Self::Number => measurement(value),
-            Self::Percent => format!("{}%", measurement(value)),
-            Self::PerSecond => format!("{}/s", measurement(value)),
-            Self::Nanoseconds if value >= HOUR_NS => simulated((value / NS_PER_MS) as u64),
-            Self::Nanoseconds => duration(value as u64),
-        }
-    }
-}
 
 /// A metric as the user names it.
 #[derive(Clone, Debug, PartialEq, Eq)]

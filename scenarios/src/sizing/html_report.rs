@@ -5,7 +5,7 @@ use super::experiment::{Experiment, assignments};
 use super::output::Results;
 use super::trials::{SearchTrials, Verdict};
 use crate::process::invocation::current_command_line;
-use crate::requirements::column::{Column, Unit};
+use crate::requirements::column::Column;
 use crate::sizing::search::Phase;
 use groundhog_reports::Failure;
 use groundhog_reports::internal::sizing::{self as report, SearchReport};
@@ -72,14 +72,8 @@ impl Results<'_> {
 
     /// A metric of the HTML report, with a line for each requirement on it.
     fn chart_metric(&self, column: &Column) -> report::Metric {
-        let unit = match column.unit {
-            Unit::Number => report::Unit::Count,
-            Unit::Percent => report::Unit::Percent,
-            Unit::PerSecond => report::Unit::PerSecond,
-            Unit::Nanoseconds => report::Unit::Nanoseconds,
-        };
         let checks = self.checks.iter().filter(|check| check.column == *column);
-        let mut metric = report::Metric::new(&column.label, unit);
+        let mut metric = report::Metric::new(&column.label, column.unit);
         metric.bounds =
             checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
         metric

@@ -8,7 +8,7 @@ use crate::requirements::column::Unit;
 use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
-use groundhog_reports::internal::history::{FailurePeriod, NightlyRun, RecordedFailure, RequiredUnit};
+use groundhog_reports::internal::history::{FailurePeriod, NightlyRun, RecordedFailure};
 use groundhog_reports::internal::write_nights;
 use groundhog_reports::{Exit, Failure, exit};
 use std::path::{Path, PathBuf};
@@ -176,12 +176,7 @@ fn record_requirements(results: &Results<'_>, night: &mut NightlyRun) {
             if let Some(value) = value.filter(|value| value.is_finite())
                 && let Some(recorded) = night.scenarios.get_mut(target.scenario_name())
             {
-                let unit = match requirement.metric.unit {
-                    Some(Unit::Nanoseconds) => RequiredUnit::Nanoseconds,
-                    Some(Unit::Percent) => RequiredUnit::Percent,
-                    Some(Unit::PerSecond) => RequiredUnit::PerSecond,
-                    Some(Unit::Number) | None => RequiredUnit::Number,
-                };
+                let unit = requirement.metric.unit.unwrap_or(Unit::Number);
                 recorded.record_requirement(&requirement.text, unit, value, requirement.threshold);
             }
         }
