@@ -263,7 +263,7 @@ pub fn main_with_survey(arguments: &Arguments, survey_budget: Option<u64>) -> Re
         // A mistyped requirement should not cost a whole campaign. `requirements::check` reports it.
         let has_unknown_metric = OnceLock::new();
         let runs = seeds.runs(campaign.shares()).take_while(|_| has_unknown_metric.get() != Some(&true));
-        let cut_short = campaign.run(runs, &results.seeds.tally, &monitor, || {
+        let cut_short = campaign.run(runs, &results.seeds.tally, &monitor, /* triage */ None, || {
             if !arguments.require.is_empty()
                 && has_unknown_metric.get().is_none()
                 && let Some(answer) = requirements::has_unknown_metric(&results.tally(), &arguments.require)

@@ -4,14 +4,14 @@
 //! that, and may behave differently the second time.
 
 use crate::runner::explanation::{Evidence, Explanation};
-use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs, simulate, simulate_recorded};
+use crate::runner::simulate::{RunSettings, gather_from, run_options, simulate};
 use groundhog_reports::Trace;
 use groundhog_sim::internal::external::OperationLog;
 use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::internal::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::RunError;
+use groundhog_sim::run::{RunError, run_recorded, run_with_logs};
 use std::collections::BTreeMap;
 
 /// The explanation of the first violation of each invariant in one run.
@@ -51,7 +51,7 @@ pub fn simulate_or_record(
     let recording = if plan.protection.is_external() {
         Recording::of(plan, run_settings)?
     } else if run_settings.keeps_messages {
-        let (outcome, _, messages) = simulate_recorded(plan, run_settings)?;
+        let (outcome, _, messages) = run_recorded(plan, run_options(run_settings, None))?;
         Recording { outcome, messages, ..Recording::default() }
     } else {
         return Ok((simulate(plan, run_settings)?, None));
@@ -59,7 +59,7 @@ pub fn simulate_or_record(
     Ok((recording.outcome.clone(), Some(recording)))
 }
 
-/// Like [`gather_with_logs`], and also explains the violations if the run is of an external program.
+/// Passes each event and log line to `on_line`, and explains the violations if the run is of an external program.
 pub fn gather_and_explain<T: Send + 'static>(
     plan: &Plan,
     run_settings: &RunSettings,
@@ -67,7 +67,7 @@ pub fn gather_and_explain<T: Send + 'static>(
     on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Outcome, Explanations, T), RunError> {
     if !plan.protection.is_external() {
-        let (outcome, accumulator) = gather_with_logs(plan, run_settings, accumulator, on_line)?;
+        let (outcome, accumulator) = gather_from(run_with_logs, plan, run_settings, accumulator, on_line)?;
         return Ok((outcome, Explanations::new(), accumulator));
     }
     let (recording, accumulator) = record(plan, run_settings, accumulator, on_line)?;
@@ -83,7 +83,7 @@ fn record<T: Send + 'static>(
 ) -> Result<(Recording, T), RunError> {
     if !plan.protection.is_external() {
         let ((outcome, _, messages), accumulator) =
-            gather_recorded(plan, run_settings, accumulator, on_line)?;
+            gather_from(run_recorded, plan, run_settings, accumulator, on_line)?;
         return Ok((Recording { outcome, messages, ..Recording::default() }, accumulator));
     }
     let on_line = move |(evidence, accumulator): &mut (Evidence, T), line: &Line<'_>| {
@@ -92,7 +92,7 @@ fn record<T: Send + 'static>(
     };
     let accumulators = (Evidence::for_every_invariant(plan), accumulator);
     let ((outcome, effects, messages), (mut evidence, accumulator)) =
-        gather_recorded(plan, run_settings, accumulators, on_line)?;
+        gather_from(run_recorded, plan, run_settings, accumulators, on_line)?;
     let run = (outcome, effects);
     let mut explanations = Explanations::new();
     for invariant in run.0.violations.iter().map(|violation| violation.invariant) {

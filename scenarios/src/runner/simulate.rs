@@ -117,48 +117,14 @@ pub fn gather<T: Send + 'static>(
     gather_from(run::run, plan, run_settings, accumulator, on_line)
 }
 
-/// Like [`gather`], and also passes the log lines of node code to `on_line`.
-pub fn gather_with_logs<T: Send + 'static>(
-    plan: &Plan,
-    run_settings: &RunSettings,
-    accumulator: T,
-    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
-) -> Result<(Outcome, T), RunError> {
-    gather_from(run::run_with_logs, plan, run_settings, accumulator, on_line)
-}
-
 /// An outcome, and an explanation for each of its violations.
 pub type Explained = (Outcome, Vec<Explanation>);
-
-/// Like [`gather_with_logs`], and also returns what faults did to the subject of each violation.
-pub fn gather_explained<T: Send + 'static>(
-    plan: &Plan,
-    run_settings: &RunSettings,
-    accumulator: T,
-    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
-) -> Result<(Explained, T), RunError> {
-    gather_from(run::run_explained, plan, run_settings, accumulator, on_line)
-}
 
 /// Like [`Explained`], with the record of each message.
 pub type Recorded = (Outcome, Vec<Explanation>, MessageLog);
 
-/// Like [`simulate`], and also returns the record of each message.
-pub fn simulate_recorded(plan: &Plan, run_settings: &RunSettings) -> Result<Recorded, RunError> {
-    run::run_recorded(plan, run_options(run_settings, None))
-}
-
-/// Like [`gather_explained`], and also returns the record of each message.
-pub fn gather_recorded<T: Send + 'static>(
-    plan: &Plan,
-    run_settings: &RunSettings,
-    accumulator: T,
-    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
-) -> Result<(Recorded, T), RunError> {
-    gather_from(run::run_recorded, plan, run_settings, accumulator, on_line)
-}
-
-fn gather_from<R, T: Send + 'static>(
+/// Like [`gather`], with another function of [`run`] to run the plan, such as [`run::run_with_logs`].
+pub fn gather_from<R, T: Send + 'static>(
     run: fn(&Plan, RunOptions) -> Result<R, RunError>,
     plan: &Plan,
     run_settings: &RunSettings,

@@ -127,7 +127,7 @@ fn run_seeds(
     let runs: Vec<(u64, usize)> =
         work.iter().flat_map(|(target, seeds)| seeds.iter().map(|seed| (*seed, *target))).collect();
     let progress = Progress::new(Some(runs.len() as u64), "baseline seeds");
-    campaign.run_with_triage(runs.into_iter(), &tally, monitor, triage, || progress.step(|| 0));
+    campaign.run(runs.into_iter(), &tally, monitor, triage, || progress.step(|| 0));
     progress.finish();
     tally.into_inner().expect("the tally's holders do not panic").by_target
 }

@@ -100,18 +100,19 @@ fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
 mod tests {
     use crate::input::arguments::{parse_bug, parse_setting};
     use crate::input::targets;
-    use crate::runner::simulate::{RunSettings, gather_with_logs};
+    use crate::runner::simulate::{RunSettings, gather_from};
     use crate::runner::timeline::diagram;
     use groundhog_reports::internal::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
+    use groundhog_sim::run::run_with_logs;
 
     /// Runs the plan, and draws its sequence diagram as text, `width` columns wide.
     fn render(plan: &Plan, until: Until, width: usize) -> Result<String, RunError> {
         crate::builtin::register();
         let empty_diagram = diagram(plan, until, Default::default());
         let (outcome, full_diagram) =
-            gather_with_logs(plan, &RunSettings::default(), empty_diagram, |diagram, line| {
+            gather_from(run_with_logs, plan, &RunSettings::default(), empty_diagram, |diagram, line| {
                 diagram.take(line, true)
             })?;
         Ok(picture(&full_diagram.story(&outcome, width), width))

@@ -3,12 +3,13 @@
 use crate::error::Result;
 use crate::process::print::text::{self, first_of, wrapped};
 use crate::reproduction::run::failures_of_run;
-use crate::runner::simulate::{RunSettings, gather_recorded, gather_with_logs};
+use crate::runner::simulate::{RunSettings, gather_from};
 use crate::words::glossary::meaning_of_failure;
 use groundhog_reports::internal::timeline::{MessageNames, MessageStory};
 use groundhog_reports::{Exit, exit};
 use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::run::{run_recorded, run_with_logs};
 
 /// The maximum number of ids or ranges that an error lists.
 const MAX_LISTED: usize = 6;
@@ -16,12 +17,12 @@ const MAX_LISTED: usize = 6;
 /// Prints the story of the message with this name, and returns the verdict of the whole run.
 pub fn follow(name: &str, plan: &Plan, run_settings: &RunSettings, shows_all: bool) -> Result<Exit> {
     let ((outcome, _, log), names) =
-        gather_recorded(plan, run_settings, MessageNames::default(), MessageNames::take)?;
+        gather_from(run_recorded, plan, run_settings, MessageNames::default(), MessageNames::take)?;
     let early_end = if outcome.cut.is_some() { ", and was stopped early" } else { "" };
     let record =
         find(name, &names, &log).map_err(|problem| format!("--message {name}: {problem}{early_end}"))?;
     let story = MessageStory::new(record, names, text::width());
-    let (repeated, story) = gather_with_logs(plan, run_settings, story, MessageStory::take)?;
+    let (repeated, story) = gather_from(run_with_logs, plan, run_settings, story, MessageStory::take)?;
     text::out(&story.listing(&log, record, !shows_all));
 
     let failures = failures_of_run(plan, &outcome, "", |failure, _| failure);

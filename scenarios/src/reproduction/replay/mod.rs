@@ -39,6 +39,7 @@ use groundhog_sim::internal::quantity::Unit;
 use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
+use groundhog_sim::run::run_with_logs;
 use pattern::StreamPattern;
 use printer::Printer;
 
@@ -111,7 +112,7 @@ impl Arguments {
             names.take(line);
         };
         let (outcome, (traffic, names)) =
-            simulate::gather_with_logs(plan, run_settings, Default::default(), on_event)?;
+            simulate::gather_from(run_with_logs, plan, run_settings, Default::default(), on_event)?;
         let until = self.end_of_output(plan, &outcome);
         Ok((Filter::new(plan, self, &traffic)?, until, names))
     }

@@ -6,13 +6,13 @@ use crate::input::durations::parse_simulated_us;
 use crate::process::invocation::current_command_line;
 use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::node_state::{self, History};
-use crate::runner::simulate::{RunSettings, gather_with_logs};
+use crate::runner::simulate::{RunSettings, gather_from};
 use clap::{ArgGroup, Args};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::internal::run::DiskCopy;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{RunOptions, run_copying_disk};
+use groundhog_sim::run::{RunOptions, run_copying_disk, run_with_logs};
 use groundhog_sim::units::{NodeId, SimTime};
 use std::path::PathBuf;
 
@@ -80,7 +80,7 @@ fn look(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings, flag: &s
     let mut occasion = "";
     if options.state || node.is_none() || time.is_none() || arguments.invariant.is_some() {
         let outcome;
-        (outcome, history) = gather_with_logs(plan, run_settings, history, History::take)?;
+        (outcome, history) = gather_from(run_with_logs, plan, run_settings, history, History::take)?;
         if let Some(violation) = find_violation(arguments, plan, outcome)? {
             node = node.or(violation.node);
             if time.is_none() {

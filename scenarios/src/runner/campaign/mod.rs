@@ -108,19 +108,10 @@ fn has_first_violation(tally: &Tally) -> bool {
 impl Campaign {
     /// Runs each pair of seed and target index, calling `progress` after each. Returns whether any run was
     /// skipped or stopped. The tally is shared so that the monitor can report it before a forced exit.
+    ///
+    /// With `triage`, each violating run is judged and recorded there, and only its new violations count as
+    /// causes in the tally.
     pub fn run(
-        &self,
-        runs: impl Iterator<Item = (u64, usize)> + Send,
-        tally: &Mutex<Tally>,
-        monitor: &Monitor,
-        progress: impl Fn() + Sync,
-    ) -> bool {
-        self.run_with_triage(runs, tally, monitor, None, progress)
-    }
-
-    /// Like [`Self::run`]. With `triage`, each violating run is judged and recorded there, and only its new
-    /// violations count as causes in the tally.
-    pub fn run_with_triage(
         &self,
         runs: impl Iterator<Item = (u64, usize)> + Send,
         tally: &Mutex<Tally>,
@@ -274,7 +265,7 @@ mod tests {
         let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), false));
         let finished_runs = std::sync::atomic::AtomicU64::new(0);
         let runs = (0..2).map(|seed| (seed, 0));
-        let cut_short = campaign.run(runs, &tally, &monitor, || {
+        let cut_short = campaign.run(runs, &tally, &monitor, /* triage */ None, || {
             // Request a stop once the second run has finished.
             if finished_runs.fetch_add(1, Ordering::Relaxed) == 1 {
                 campaign.run_settings.stop.store(true, Ordering::Relaxed);

@@ -103,22 +103,24 @@ pub fn check_all(
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
     let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
-    let work = |_, case: &&RegressionCase| check_case(case, run_settings, is_detected, triage);
-    pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
-        match checked.verdict {
-            Ok(note) => {
-                results.runs += checked.runs;
-                results.notes.extend(note);
-            }
+    let work = |_, case: &&RegressionCase| {
+        let repeat_command = corpus_command(case, &["run", &case.name]);
+        let mut checker =
+            CaseChecker { case, run_settings, triage, repeat_command, runs: 0, has_known_violation: false };
+        let verdict = checker.check(is_detected);
+        (checker.runs, verdict)
+    };
+    pool::run(jobs, corpus.cases.iter(), work, |case, (runs, verdict)| {
+        if !matches!(verdict, Err(NotPassed::Stopped)) {
+            results.runs += runs;
+        }
+        match verdict {
+            Ok(note) => results.notes.extend(note),
             Err(NotPassed::Failed(failure)) => {
-                results.runs += checked.runs;
                 results.failed += 1;
                 results.failures.push(*failure);
             }
-            Err(NotPassed::Triaged) => {
-                results.runs += checked.runs;
-                results.failed += 1;
-            }
+            Err(NotPassed::Triaged) => results.failed += 1,
             Err(NotPassed::Stopped) => results.skipped.push(case.name.clone()),
         }
         progress();
@@ -165,31 +167,6 @@ impl From<Failure> for NotPassed {
     }
 }
 
-/// The result of checking one case.
-struct CaseResult {
-    runs: u64,
-    /// A pass can come with a note.
-    verdict: Result<Option<Note>, NotPassed>,
-}
-
-fn check_case(
-    case: &RegressionCase,
-    run_settings: &RunSettings,
-    is_detected: Option<IsDetected<'_>>,
-    triage: Option<Triage<'_>>,
-) -> CaseResult {
-    let repeat_command = repeat_command(case);
-    let mut checker =
-        CaseChecker { case, run_settings, triage, repeat_command, runs: 0, has_known_violation: false };
-    let verdict = checker.check(is_detected);
-    CaseResult { runs: checker.runs, verdict }
-}
-
-/// The command that runs only this case.
-fn repeat_command(case: &RegressionCase) -> String {
-    corpus_command(case, &["run", &case.name])
-}
-
 /// The command that replaces a stale case with a new minimal case of `bug`.
 fn renewal_command(case: &RegressionCase, bug: &str) -> String {
     let seeds = SEEDS_FOR_RAREST_BUG.to_string();
@@ -211,13 +188,14 @@ struct CaseChecker<'a> {
     case: &'a RegressionCase,
     run_settings: &'a RunSettings,
     triage: Option<Triage<'a>>,
+    /// The command that runs only this case.
     repeat_command: String,
     runs: u64,
     has_known_violation: bool,
 }
 
 impl CaseChecker<'_> {
-    /// Checks the case with its injected bugs, and then without them.
+    /// Checks the case with its injected bugs, and then without them. A pass can come with a note.
     fn check(&mut self, is_detected: Option<IsDetected<'_>>) -> Result<Option<Note>, NotPassed> {
         let RegressionCase { name, plan, invariant, .. } = self.case;
         // A case without injected bugs comes from a real bug that has been fixed, so it only has to pass.

@@ -13,7 +13,7 @@ pub mod sources;
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
 pub use self::settings::changed_settings;
 use crate::runner::recording::Recording;
-use crate::runner::simulate::{Explained, RunSettings, gather_explained, simulate};
+use crate::runner::simulate::{Explained, RunSettings, gather_from, simulate};
 use crate::runner::{diagnosis, timeline};
 use groundhog_reports::Failure;
 use groundhog_reports::internal::timeline::{Diagram, Timeline, Until};
@@ -23,7 +23,7 @@ use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Plan};
-use groundhog_sim::run::RunError;
+use groundhog_sim::run::{RunError, run_explained};
 use groundhog_sim::units::NodeId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -225,7 +225,7 @@ impl Explanation {
         run_settings: &RunSettings,
     ) -> Result<Option<Self>, RunError> {
         let evidence = Evidence::for_invariant(plan, invariant);
-        let (run, mut evidence) = gather_explained(plan, run_settings, evidence, Evidence::add)?;
+        let (run, mut evidence) = gather_from(run_explained, plan, run_settings, evidence, Evidence::add)?;
         Ok(evidence.explain(plan, &run, invariant))
     }
 
