@@ -11,7 +11,6 @@ pub(crate) const FLAT_PERCENT: f64 = 2.0;
 
 /// A capacity question, its answer and all trials.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SearchReport {
     /// The question.
     pub title: String,
@@ -34,17 +33,6 @@ pub struct SearchReport {
 }
 
 impl SearchReport {
-    /// Creates a report without metrics or searches.
-    pub fn new(title: &str, answer: &str, varied_key: &str, repeat: &str) -> Self {
-        Self {
-            title: title.to_owned(),
-            answer: answer.to_owned(),
-            varied_key: varied_key.to_owned(),
-            repeat: repeat.to_owned(),
-            ..Self::default()
-        }
-    }
-
     pub(crate) fn trials(&self) -> impl Iterator<Item = &Trial> {
         self.searches.iter().flat_map(|search| &search.trials)
     }
@@ -124,7 +112,6 @@ impl TimeChart {
 
 /// A quantity that trials measure.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Metric {
     /// Its key in [`Trial::measured`].
     pub name: String,
@@ -134,16 +121,8 @@ pub struct Metric {
     pub bounds: Vec<(String, f64)>,
 }
 
-impl Metric {
-    /// Creates a metric without requirements.
-    pub fn new(name: &str, unit: Unit) -> Self {
-        Self { name: name.to_owned(), unit, bounds: Vec::new() }
-    }
-}
-
 /// One search over the varied key.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Search {
     /// The value of [`SearchReport::by`], or empty.
     pub label: String,
@@ -156,11 +135,6 @@ pub struct Search {
 }
 
 impl Search {
-    /// Creates a search without trials.
-    pub fn new(label: &str) -> Self {
-        Self { label: label.to_owned(), ..Self::default() }
-    }
-
     /// The trials that measured `metric` and their results, sorted by the varied key.
     pub(crate) fn measurements(&self, metric: &Metric) -> Vec<(&Trial, f64)> {
         let mut measurements: Vec<_> =
@@ -171,12 +145,11 @@ impl Search {
 }
 
 /// The result at one value of the varied key.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default)]
 pub struct Trial {
     /// The value of the varied key.
     pub value: f64,
-    /// That value as the answer states it, with its unit. The default is the plain number.
+    /// That value as the answer states it, with its unit.
     pub label: String,
     /// Whether all requirements were met.
     pub passed: bool,
@@ -195,21 +168,6 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// Creates a trial without measurements.
-    pub fn new(value: f64, passed: bool) -> Self {
-        Self {
-            value,
-            label: decimal(value),
-            passed,
-            is_unsure: false,
-            is_overloaded: false,
-            seeds: 0,
-            is_confirmation: false,
-            measured: BTreeMap::new(),
-            sparse: BTreeSet::new(),
-        }
-    }
-
     /// The value of `metric`, unless it is missing or not a number.
     pub(crate) fn get(&self, metric: &Metric) -> Option<f64> {
         self.measured.get(&metric.name).copied().filter(|value| !value.is_nan())

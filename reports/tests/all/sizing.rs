@@ -12,11 +12,11 @@ const CAPACITY_PER_S: f64 = 455.0;
 
 /// Trials of a queue that serves `capacity` messages per second.
 fn sample_search(capacity: f64) -> Search {
-    let mut search = Search::new(&capacity.to_string());
+    let mut search = Search { label: capacity.to_string(), ..Search::default() };
     for rate in [10.0, 1_000.0, 100.0, 320.0, 560.0, 420.0, 370.0] {
         // The p99 of an M/M/1 queue is ln(100) / (capacity - rate) seconds, and infinite beyond its capacity.
         let p99 = 4.6e9 / f64::max(capacity - rate, 0.0);
-        let mut trial = Trial::new(rate, p99 < P99_LIMIT_NS);
+        let mut trial = Trial { value: rate, passed: p99 < P99_LIMIT_NS, ..Trial::default() };
         trial.label = format!("{rate}/s");
         let measured = [("p99", p99), ("offered", rate), ("delivered", capacity.min(rate))];
         trial.measured = measured.map(|(name, value)| (name.to_owned(), value)).into();
@@ -31,16 +31,18 @@ fn sample_search(capacity: f64) -> Search {
 
 /// A report with one search for each capacity.
 fn sample_report(capacities: &[f64]) -> SearchReport {
-    let mut report =
-        SearchReport::new("Lane <rate>", "One lane carries 370/s.", "rate", "groundhog size lane");
-    let mut p99 = Metric::new("p99", Unit::Nanoseconds);
-    p99.bounds.push(("p99<100ms".to_owned(), P99_LIMIT_NS));
-    report.metrics.push(p99);
-    report
-        .metrics
-        .extend(["offered", "delivered", "unmeasured"].map(|name| Metric::new(name, Unit::PerSecond)));
-    report.searches = capacities.iter().copied().map(sample_search).collect();
-    report
+    let bounds = vec![("p99<100ms".to_owned(), P99_LIMIT_NS)];
+    let p99 = Metric { name: "p99".to_owned(), unit: Unit::Nanoseconds, bounds };
+    let rate = |name: &str| Metric { name: name.to_owned(), unit: Unit::PerSecond, bounds: Vec::new() };
+    SearchReport {
+        title: "Lane <rate>".to_owned(),
+        answer: "One lane carries 370/s.".to_owned(),
+        varied_key: "rate".to_owned(),
+        repeat: "groundhog size lane".to_owned(),
+        metrics: vec![p99, rate("offered"), rate("delivered"), rate("unmeasured")],
+        searches: capacities.iter().copied().map(sample_search).collect(),
+        ..SearchReport::default()
+    }
 }
 
 /// The HTML report, and the charts by file name.
@@ -125,7 +127,7 @@ fn a_single_extreme_trial_is_drawn() {
         let mut report = sample_report(&[CAPACITY_PER_S]);
         // XML forbids these characters.
         report.by = Some("\u{ffff}\u{1b}".to_owned());
-        let mut trial = Trial::new(value, true);
+        let mut trial = Trial { value, label: value.to_string(), passed: true, ..Trial::default() };
         trial.measured.insert("offered".to_owned(), value);
         report.searches[0].trials = vec![trial];
         let (_, charts) = write_report(&report);

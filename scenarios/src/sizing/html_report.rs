@@ -14,15 +14,16 @@ impl Results<'_> {
     /// The HTML report, which plots each metric against the varied key.
     pub(super) fn html_report(&self) -> SearchReport {
         let Experiment { name, varied, .. } = self.experiment;
-        let mut search_report = SearchReport::new(
-            &format!("Sizing {name}"),
-            &self.answer(),
-            varied.path(),
-            &current_command_line(),
-        );
-        search_report.profile = Some(self.experiment.machine());
-        search_report.by = self.by_keys();
-        search_report.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
+        let mut search_report = SearchReport {
+            title: format!("Sizing {name}"),
+            answer: self.answer(),
+            varied_key: varied.path().to_owned(),
+            repeat: current_command_line(),
+            profile: Some(self.experiment.machine()),
+            by: self.by_keys(),
+            metrics: self.columns.iter().map(|column| self.chart_metric(column)).collect(),
+            ..SearchReport::default()
+        };
         for Failure { exit, what: subject, saw: message, .. } in &self.failures {
             search_report.notes.push(format!("{} {subject}: {message}", exit.verdict()));
         }
@@ -45,37 +46,40 @@ impl Results<'_> {
         let varied = self.experiment.varied;
         // A scenario stores each value as an integer. The chart shows the number that `--set` accepts.
         let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
-        let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
-        chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
-        chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
-        for trial in &search.trials {
-            let measured = |column: &Column| Some((column.label.clone(), trial.reported(column)?));
-            let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
-            point.label = varied.readable(trial.value);
+        let points = search.trials.iter().map(|trial| {
+            let mut label = varied.readable(trial.value);
             if trial.phase == Phase::Long {
-                point.label += " (long run)";
+                label += " (long run)";
             }
             if trial.metrics.has_ended_early {
-                point.label += " (ended early)";
+                label += " (ended early)";
             }
-            point.is_unsure = trial.verdict() == Verdict::Unsure;
-            point.is_overloaded = trial.metrics.is_overloaded;
-            point.seeds = trial.seeds;
-            point.is_confirmation = trial.phase == Phase::Confirm;
-            point.measured = self.columns.iter().filter_map(measured).collect();
+            let measured = |column: &Column| Some((column.label.clone(), trial.reported(column)?));
             let sparse_columns = self.columns.iter().filter(|column| column.is_sparse(&trial.metrics));
-            point.sparse = sparse_columns.map(|column| column.label.clone()).collect();
-            chart.trials.push(point);
+            report::Trial {
+                value: x_coordinate(trial.value),
+                label,
+                passed: trial.passed(),
+                is_unsure: trial.verdict() == Verdict::Unsure,
+                is_overloaded: trial.metrics.is_overloaded,
+                seeds: trial.seeds,
+                is_confirmation: trial.phase == Phase::Confirm,
+                measured: self.columns.iter().filter_map(measured).collect(),
+                sparse: sparse_columns.map(|column| column.label.clone()).collect(),
+            }
+        });
+        report::Search {
+            label: search.by_values().unwrap_or_default(),
+            trials: points.collect(),
+            last_good: answer.boundary.map(|boundary| x_coordinate(boundary.good)),
+            first_bad: answer.boundary.map(|boundary| x_coordinate(boundary.bad)),
         }
-        chart
     }
 
     /// A metric of the HTML report, with a line for each requirement on it.
     fn chart_metric(&self, column: &Column) -> report::Metric {
         let checks = self.checks.iter().filter(|check| check.column == *column);
-        let mut metric = report::Metric::new(&column.label, column.unit);
-        metric.bounds =
-            checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold)).collect();
-        metric
+        let bounds = checks.map(|check| (check.requirement.text.clone(), check.requirement.threshold));
+        report::Metric { name: column.label.clone(), unit: column.unit, bounds: bounds.collect() }
     }
 }

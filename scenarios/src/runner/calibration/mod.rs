@@ -18,6 +18,7 @@ mod stalls;
 pub use cpu::{thread_time_ns, verification_ns};
 pub use simulated::SimulatedMachine;
 
+use crate::error::Result;
 use crate::input::scenario_file::Setting;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
@@ -34,8 +35,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 /// The default number of measurement rounds. Each round has 32 serial commits, so this gives 1,024 samples
 /// of each kind of flush, which is enough for a p99.

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The results of one target.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 // Failures hold `&'static str` labels, which can only be borrowed from input that is never freed.
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct TargetResults {
@@ -134,6 +134,7 @@ impl RunSummary {
 }
 
 /// The results of a campaign, with one entry per target.
+#[derive(Default)]
 pub struct Tally {
     pub by_target: Vec<TargetResults>,
     /// The plan and outcome, if the command has a single run.
@@ -155,26 +156,10 @@ impl Tally {
     pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_single_run: bool) -> Self {
         let results = |scenario| TargetResults {
             totals: Totals::new(scenario),
-            time: Duration::ZERO,
-            required: Required::default(),
-            next_seed: 0,
-            postponed: BTreeSet::new(),
             fingerprints: Sha256::new_with_prefix(b"groundhog campaign\0"),
-            differs: None,
-            failed: None,
-            first_violations: BTreeMap::new(),
-            scoped: Vec::new(),
-            worst_seeds: WorstSeeds::default(),
+            ..TargetResults::default()
         };
-        Self {
-            by_target: scenarios.map(results).collect(),
-            single_run: None,
-            single_recording: None,
-            keep_single_run,
-            is_resumable: false,
-            requirements: Vec::new(),
-            unfinished: BTreeSet::new(),
-        }
+        Self { by_target: scenarios.map(results).collect(), keep_single_run, ..Self::default() }
     }
 
     /// Adds one run. Only the fingerprint depends on the order of the runs.
