@@ -12,9 +12,9 @@ use crate::process::external::with_program;
 use crate::process::invocation::command;
 use crate::process::print::text;
 use crate::runner::campaign::signals;
-use crate::runner::diagnosis;
+
 use crate::runner::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
-use crate::runner::explanation::{Explanation, severity};
+use crate::runner::explanation::{Explanation, add_findings, severity};
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
 use crate::runner::results::failures::violation_failure;
@@ -108,15 +108,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     };
     let original = recording.as_ref().and_then(|recording| recording.explanations.get(invariant));
-    Ok(write_and_report(arguments, &minimal_case, invariant, original, &out_file))
+    Ok(write_and_report(arguments, &minimal_case, original, &out_file))
 }
 
-/// Writes the minimal case to `file`, and reports its violation of `invariant` as a failure. `original`
+/// Writes the minimal case to `file`, and reports its violation as a failure. `original`
 /// explains the run of the original plan, in case an external program does not fail again.
 fn write_and_report(
     arguments: &Arguments,
     minimal_case: &ShrunkPlan,
-    invariant: &'static str,
     original: Option<&Explanation>,
     file: &Path,
 ) -> Exit {
@@ -126,19 +125,10 @@ fn write_and_report(
     let write_result = minimal_case.write(file, explanation.as_ref());
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
-    let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
+    let failure = violation_failure(&minimal_case.shrunk.violation, repeat);
     let explanation = explanation.or_else(|| original.cloned());
-    // For an external program, add the data that it lost before the violation.
-    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
-    failure.details.extend(diagnosis::details(
-        &minimal_case.shrunk.plan,
-        invariant,
-        known_diagnosis,
-        Some(folder_of(file)),
-    ));
-    if let Some(explanation) = &explanation {
-        failure = explanation.add_to(failure);
-    }
+    let failure =
+        add_findings(failure, &minimal_case.shrunk.plan, explanation.as_ref(), Some(folder_of(file)));
     let mut failures = vec![failure];
     write_errors.append_to(&mut failures);
     print_with_statistics(&failures, *json, || {

@@ -22,13 +22,13 @@ use crate::process::print::text::{self, wrapped};
 use crate::reproduction::run::failures_of_run;
 use crate::runner::campaign::monitor::mebibytes_parser;
 use crate::runner::exit::{exit_on_interrupt_within, print_with_diagram};
-use crate::runner::explanation::{Explanation, mechanism};
+use crate::runner::explanation::{Explanation, add_findings, mechanism};
 use crate::runner::options::Polls;
 use crate::runner::recording::{Explanations, gather_and_explain};
 use crate::runner::results::causes::Cause;
 use crate::runner::results::failures::add_other_violations;
 use crate::runner::simulate::{self, RunSettings};
-use crate::runner::{diagnosis, timeline};
+use crate::runner::timeline;
 use clap::Args;
 use filter::{Filter, Traffic};
 use groundhog_reports::internal::timeline::{Diagram, MessageNames, Until, picture};
@@ -245,17 +245,7 @@ fn with_details(
         explanation.test_cause(cause.invariant, run_settings);
         explanation.test_overtaking(plan, run_settings);
     }
-    // For an external program, the explanation has already diagnosed the failure.
-    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
-    failure.details.extend(diagnosis::details(
-        plan,
-        cause.invariant,
-        known_diagnosis,
-        /* folder */ None,
-    ));
-    if let Some(explanation) = &explanation {
-        failure = explanation.add_to(failure);
-    }
+    failure = add_findings(failure, plan, explanation.as_ref(), /* folder */ None);
     failure = add_other_violations(failure, &cause.other_invariants, explanation.as_ref());
     if !plan.bugs.is_empty() {
         failure.details.push(("injected bugs", plan.bugs.join(", ")));

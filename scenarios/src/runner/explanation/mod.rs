@@ -28,6 +28,7 @@ use groundhog_sim::units::NodeId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::Path;
 
 /// The width of diagrams and text files. It is fixed so that files do not depend on the terminal.
 pub const TEXT_COLUMNS: usize = 80;
@@ -352,15 +353,27 @@ impl Explanation {
 /// Adds the explanation of `failure`, which is a violation in `plan`. Without a `recording` of the run, the
 /// plan is run again.
 pub fn explained(
-    mut failure: Failure,
+    failure: Failure,
     plan: &Plan,
     run_settings: &RunSettings,
     recording: Option<&Recording>,
 ) -> Failure {
     let recorded = recording.and_then(|recording| recording.explanations.get(failure.what.as_str()).cloned());
     let explanation = recorded.or_else(|| Explanation::best_effort(plan, &failure.what, run_settings));
-    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
-    failure.details.extend(diagnosis::details(plan, &failure.what, known_diagnosis, /* folder */ None));
+    add_findings(failure, plan, explanation.as_ref(), /* folder */ None)
+}
+
+/// Adds `explanation` to the failure of an invariant. For an external program, also adds the data that it lost
+/// before the violation, and keeps its files below `folder`.
+pub fn add_findings(
+    mut failure: Failure,
+    plan: &Plan,
+    explanation: Option<&Explanation>,
+    folder: Option<&Path>,
+) -> Failure {
+    // For an external program, the explanation has already diagnosed the failure.
+    let known_diagnosis = explanation.and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(plan, &failure.what, known_diagnosis, folder));
     match explanation {
         Some(explanation) => explanation.add_to(failure),
         None => failure,
