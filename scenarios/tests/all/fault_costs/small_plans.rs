@@ -246,6 +246,17 @@ fn attacks_and_actions_have_their_own_costs() {
 }
 
 #[test]
+fn a_flood_is_not_blamed_for_a_limit_that_its_streams_do_not_use() {
+    let mut plan = streams();
+    plan["config"]["slots"] = json!({"slots": 5, "floor": 0, "pool": 0, "inbox": 768, "self_share": 2});
+    let signals = json!({"id": 0, "node": 1, "at_us": 50_000, "do": "signalling", "keys": 0, "count": 2, "every_us": 10});
+    list(&mut plan["actions"]).insert(0, signals);
+    let run = ObservedRun::new(&plan);
+    assert!(run.arrivals.is_empty());
+    assert_eq!(run.reported_cost(&["signal-flood"]).undelivered, 0);
+}
+
+#[test]
 fn a_one_way_fault_meets_no_message_of_the_other_direction() {
     let fault = json!({"kind": "link", "from": 1, "to": 0, "one_way": true, "fault": "partition"});
     assert_eq!(ObservedRun::new(&with_fault(&guard(), &fault, EARLY_US)).reported["partition"].met, 0);

@@ -12,7 +12,7 @@ use crate::units::{FrameNumber, MessageId, NodeId};
 use crate::world::World;
 use std::task::Waker;
 
-pub(crate) use crate::world::queue::Queue;
+use crate::world::queue::Queue;
 
 /// What waits for a node's program, and what the program has taken and not finished.
 #[derive(Default)]

@@ -23,7 +23,6 @@ use groundhog_engine::{host::disk::DiskPath, units::WallMs};
 use std::any::Any;
 use std::collections::{BTreeMap, btree_map};
 use std::sync::{Arc, Mutex};
-use std::task::Poll;
 
 /// The weights follow the number of things that can interact in each engine.
 const ENGINES: [(&Engine, u32); 4] =
@@ -137,10 +136,7 @@ async fn live(node: Node) {
     };
     caller.peer.ready();
     loop {
-        let step = poll_fn(|context| {
-            locked(&caller.history).waiting.pop(context.waker()).map_or(Poll::Pending, Poll::Ready)
-        })
-        .await;
+        let step = poll_fn(|context| locked(&caller.history).waiting.poll_pop(context.waker())).await;
         caller.start(&target, step);
     }
 }

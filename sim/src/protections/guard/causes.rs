@@ -7,7 +7,7 @@ use crate::units::{Life, NodeId};
 use groundhog_engine::CommitError;
 use groundhog_engine::guard::limits::NotFresh;
 use groundhog_engine::guard::{IssueError, Refusal, Refused};
-use groundhog_engine::internal::guard::record::peer_key;
+use groundhog_engine::internal::guard::record::{OWN_KEY, peer_key};
 use groundhog_engine::internal::store::name::record_name;
 
 pub(super) fn of_issue_error(causes: &Causes, node: NodeId, error: &IssueError) -> Option<PeriodId> {
@@ -43,7 +43,7 @@ pub(super) fn of_refusal(
         Refusal::Seen(_) => causes
             .stop_since(receiver, handed_over_at)
             .or_else(|| legacy_restart(sender))
-            .or(causes.node(sender).latest_damage)
+            .or_else(|| causes.damage(sender, record_name(OWN_KEY)))
             .or_else(|| causes.delay(trail)),
         Refusal::Own | Refusal::InvalidSignature(_) | Refusal::Full { .. } => None,
     }

@@ -1,6 +1,7 @@
 //! Finds the fault behind each refusal or loss that is specific to streams.
 
 use super::custody_causes::{CustodyCauses, loss_of_mail};
+use super::hostile_entries::{HostileEntries, Room};
 use super::refusal::{Condition, Refused, Untimely};
 use crate::ledger::causes::{Causes, Queue, Stamp, Trail};
 use crate::ledger::spans::{Lifetime, PeriodId, Site};
@@ -22,46 +23,9 @@ use groundhog_engine::internal::streams::record::storage_key;
 use groundhog_engine::streams::inbox::RELAY_INBOX_MAX_ELEMENTS;
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::window::VerdictKind;
-use rustc_hash::{FxHashMap, FxHashSet};
 use std::cell::OnceCell;
 
 const NS_PER_MS: u64 = 1_000_000;
-
-/// The streams that attackers hold in one node's table.
-#[derive(Default)]
-struct HostileEntries {
-    owners: FxHashMap<RecordName, PeriodId>,
-    counts: SortedMap<PeriodId, usize>,
-    /// The honest streams that would have had their room.
-    displaced: FxHashSet<RecordName>,
-}
-
-impl HostileEntries {
-    fn add(&mut self, record: RecordName, flood: PeriodId) {
-        self.remove(&record);
-        self.owners.insert(record, flood);
-        *self.counts.entry(flood).or_default() += 1;
-    }
-
-    fn remove(&mut self, record: &RecordName) {
-        if let Some(flood) = self.owners.remove(record) {
-            *self.counts.entry(flood).or_default() -= 1;
-        }
-    }
-
-    /// The flood with the most entries, unless the table would have no room for this stream without any of them.
-    fn displace(&mut self, record: RecordName) -> Option<PeriodId> {
-        if self.displaced.len() < self.owners.len() {
-            self.displaced.insert(record);
-        }
-        if self.displaced.contains(&record) { self.largest_flood() } else { None }
-    }
-
-    fn largest_flood(&self) -> Option<PeriodId> {
-        let (flood, entries) = self.counts.iter().max_by_key(|(_, entries)| **entries)?;
-        (*entries > 0).then_some(*flood)
-    }
-}
 
 /// The latest mails for one node, as far back as they have the same origin.
 struct MailRun {
@@ -93,18 +57,24 @@ impl Tracer {
     pub fn observe(&mut self, observed: &Observed, metrics: &mut Metrics) {
         self.custody.observe(observed, metrics.causes());
         match *observed {
-            Observed::Answered {
-                message: None,
-                node,
-                record,
-                answer: Answer::Verdict(VerdictKind::First),
-                ..
-            } => {
+            Observed::Arrived { message: None, node, transaction, introducer, .. } => {
+                self.hostile_entries
+                    .entry(node)
+                    .or_default()
+                    .arriving
+                    .entry(transaction.stream)
+                    .or_insert(introducer);
+            }
+            Observed::Answered { message: None, node, transaction, record, answer, .. } => {
+                let entries = self.hostile_entries.entry(node).or_default();
+                let introducer = entries.arriving.remove(&transaction.stream);
                 let spans = &metrics.causes().spans;
                 let floods =
                     spans.latest_at(Site::Node(node)).filter(|id| spans.get(*id).lifetime == Lifetime::Flood);
-                if let Some(flood) = floods.max_by_key(|id| spans.get(*id).closed_at) {
-                    self.hostile_entries.entry(node).or_default().add(record, flood);
+                if let (Answer::Verdict(VerdictKind::First), Some(introducer)) = (answer, introducer)
+                    && let Some(flood) = floods.max_by_key(|id| spans.get(*id).closed_at)
+                {
+                    entries.add(record, flood, introducer);
                     self.update_stored_flood(node, metrics);
                 }
             }
@@ -160,14 +130,14 @@ impl Tracer {
             records
                 .iter()
                 .filter(|(_, length)| length.is_none())
-                .for_each(|(record, _)| entries.remove(record));
+                .for_each(|(record, _)| _ = entries.remove(record));
         }
     }
 
     /// Call this when a batch is durable, so that the disk holds the same streams as the table.
     pub fn update_stored_flood(&self, node: NodeId, metrics: &mut Metrics) {
         if let Some(entries) = self.hostile_entries.get(&node) {
-            metrics.causes().node_mut(node).stored_flood = entries.largest_flood();
+            metrics.causes().node_mut(node).stored_flood = entries.largest_flood(Room::Table);
         }
     }
 
@@ -190,8 +160,8 @@ impl Tracer {
                     .or_else(|| causes.stop_since(trail.sender, trail.handed_over_at(causes)))
                     .or_else(|| damage_at_either_end(stream)),
                 Condition::UnusableRecord(table, stream) => causes.damage(node, record(table, stream)),
-                Condition::FullTable(stream) => {
-                    self.hostile_entries.get_mut(&node)?.displace(record(Table::Receiver, stream))
+                Condition::FullTable(stream, room) => {
+                    self.hostile_entries.get_mut(&node)?.displace(record(Table::Receiver, stream), room)
                 }
                 Condition::FullCustody => causes.custody_stall(node),
                 Condition::FailedBatch => causes.node(node).failed_batch,

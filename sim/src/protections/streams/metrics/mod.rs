@@ -6,6 +6,7 @@ mod causes;
 pub(super) mod commits;
 mod custody_causes;
 mod floods;
+mod hostile_entries;
 pub(super) mod instrument;
 pub mod lanes;
 mod latencies;

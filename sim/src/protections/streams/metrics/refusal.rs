@@ -2,6 +2,7 @@
 //!
 //! Events hold only the id of an error. A node therefore shows the instrument a [`Refused`] just before the event.
 
+use super::hostile_entries::Room;
 use crate::ledger::loss::LossCause;
 use crate::metrics::{Failure, OVER_BUDGET};
 use crate::units::MessageId;
@@ -20,7 +21,7 @@ pub(super) enum Condition {
     UsedSequence(StreamKey),
     BelowWindow(StreamKey),
     UnusableRecord(Table, StreamKey),
-    FullTable(StreamKey),
+    FullTable(StreamKey, Room),
     FullCustody,
     FailedBatch,
     Overloaded,
@@ -117,7 +118,9 @@ fn failure_of(refusal: &Refusal, table: Table) -> Failure {
 const fn condition_of(refusal: &Refusal, table: Table) -> Condition {
     match refusal {
         Refusal::StreamUnavailable { stream, .. } => Condition::UnusableRecord(table, *stream),
-        Refusal::StreamCapacityExceeded { stream, .. } => Condition::FullTable(*stream),
+        Refusal::StreamCapacityExceeded { stream, introducer, limit } => {
+            Condition::FullTable(*stream, Room::of(*limit, *introducer))
+        }
         Refusal::RelayCustodyFull { .. } => Condition::FullCustody,
         Refusal::Commit(CommitError::Failed(_)) => Condition::FailedBatch,
         Refusal::Commit(CommitError::Overloaded { .. }) => Condition::Overloaded,
