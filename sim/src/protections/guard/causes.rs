@@ -43,10 +43,16 @@ pub(super) fn of_refusal(
         Refusal::Seen(_) => causes
             .stop_since(receiver, handed_over_at)
             .or_else(|| legacy_restart(sender))
-            .or_else(|| causes.damage(sender, record_name(OWN_KEY)))
+            .or_else(|| reread_damaged_lease(causes, sender))
             .or_else(|| causes.delay(trail)),
         Refusal::Own | Refusal::InvalidSignature(_) | Refusal::Full { .. } => None,
     }
+}
+
+/// A running guard keeps its lease in memory, so damage repeats sequences only after a restart.
+fn reread_damaged_lease(causes: &Causes, node: NodeId) -> Option<PeriodId> {
+    let damage = causes.damage(node, record_name(OWN_KEY))?;
+    causes.stop_since(node, causes.spans.get(damage).from).and(Some(damage))
 }
 
 fn of_commit_error(causes: &Causes, node: NodeId, error: &CommitError) -> Option<PeriodId> {
