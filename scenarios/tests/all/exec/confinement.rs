@@ -29,7 +29,12 @@ fn touch(options: &str, mode: &str, target: impl std::fmt::Display) -> String {
 
 /// A directory that has no overlay, because the project is both the home and the current directory.
 fn elsewhere() -> TempDir {
-    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
+    let in_checkout = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    // These always have an overlay, and a checkout may be in one.
+    if ["/tmp", "/var/tmp"].iter().any(|layered| in_checkout.starts_with(layered)) {
+        return tempfile::tempdir_in(std::env::home_dir().unwrap()).unwrap();
+    }
+    tempfile::tempdir_in(in_checkout).unwrap()
 }
 
 fn run(project: &Project, line: &str) -> Output {
