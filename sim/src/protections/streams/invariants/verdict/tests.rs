@@ -116,6 +116,28 @@ fn answers_may_come_in_another_order_than_arrivals() {
 }
 
 #[test]
+fn a_refusal_by_the_quota_may_be_answered_after_the_verdict_on_an_identical_copy() {
+    for is_admitted_between in [true, false] {
+        let mut plan = Ledger::plan();
+        plan.config.change(|config: &mut serde_json::Value| {
+            config["quota"] = serde_json::json!({
+                "messages_per_s": 1, "message_burst": 1, "bytes_per_s": 1, "byte_burst": 1, "records": 1
+            });
+        });
+        let mut ledger = Ledger::checking(Verdict::ID, plan);
+        judged(&mut ledger, 5, VerdictKind::First);
+        ledger.arrived(RECEIVER, &sent(6), RETRANSMITTED);
+        if is_admitted_between {
+            ledger.arrived_and_judged(RECEIVER, &sent(6), HONEST, VerdictKind::Advance);
+        }
+        ledger.arrived(RECEIVER, &sent(6), RETRANSMITTED);
+        ledger.answered(RECEIVER, &sent(6), RETRANSMITTED, Answer::Verdict(VerdictKind::Replay));
+        ledger.answered(RECEIVER, &sent(6), RETRANSMITTED, Answer::Refused("message-rate-exhausted"));
+        assert_eq!(ledger.finish().is_empty(), is_admitted_between);
+    }
+}
+
+#[test]
 fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
     // Sequence 6 is abandoned and arrives again. It is a replay if it stayed in the window, and late if its
     // batch failed.

@@ -176,7 +176,7 @@ impl WindowModel {
     /// cannot distinguish arrivals with the same sequence, digest and passage, and their answers can come in
     /// either order.
     ///
-    /// If a later copy of the front arrival has a verdict that fits the window, swaps the two answers. With
+    /// If a later copy of the front arrival has an answer that fits the window, swaps the two answers. With
     /// `must_admit`, a refusal does not count.
     fn swap_with_identical_copy(&mut self, must_admit: bool) -> CopySearch {
         let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
@@ -184,17 +184,18 @@ impl WindowModel {
             if identity(&self.queue[later]) != identity(&self.queue[0]) {
                 continue;
             }
-            match self.queue[later].answer {
-                None => return CopySearch::AwaitsAnswer,
-                Some(Answer::Verdict(verdict))
-                    if (verdict.admits() || !must_admit)
-                        && self.candidates.allows(&self.queue[0], verdict) =>
-                {
-                    let front_answer = self.queue[0].answer.replace(Answer::Verdict(verdict));
-                    self.queue[later].answer = front_answer;
-                    return CopySearch::Swapped;
+            let Some(answer) = self.queue[later].answer else { return CopySearch::AwaitsAnswer };
+            let fits = match answer {
+                Answer::Verdict(verdict) => {
+                    (verdict.admits() || !must_admit) && self.candidates.allows(&self.queue[0], verdict)
                 }
-                Some(_) => {}
+                // A limit refuses whatever the window holds. The verdict is then checked at the later copy.
+                Answer::Refused(_) => !must_admit && self.queue[0].is_limited,
+                Answer::FailedBatch | Answer::Unscheduled => false,
+            };
+            if fits {
+                self.queue[later].answer = self.queue[0].answer.replace(answer);
+                return CopySearch::Swapped;
             }
         }
         CopySearch::NotFound
