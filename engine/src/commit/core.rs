@@ -17,6 +17,7 @@ use crate::self_assert;
 use crate::store::{Expired, Put, Removal, Watermark};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Whether transitions are still accepted.
@@ -57,8 +58,8 @@ pub(super) struct PendingBatch<S: State> {
     transition_count: u32,
     /// Whether the writer delays this batch like a write-behind cache. Only an injected bug requests that.
     pub(super) is_buffered: bool,
-    /// Records that the batch removes; known once it is closed.
-    removed: Vec<RecordName>,
+    /// Records that the batch removes; known once it is closed. One cleanup can remove a whole table.
+    removed: BTreeSet<RecordName>,
 }
 
 impl<S: State> PendingBatch<S> {
@@ -69,7 +70,7 @@ impl<S: State> PendingBatch<S> {
             undo: Vec::new(),
             transition_count: 0,
             is_buffered: false,
-            removed: Vec::new(),
+            removed: BTreeSet::new(),
         }
     }
 
@@ -250,7 +251,7 @@ impl<S: State> Core<S> {
     }
 
     /// Marks the batch in flight as durable. Returns it and the names that it removed.
-    pub(super) fn mark_durable(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
+    pub(super) fn mark_durable(&mut self) -> (Arc<Batch>, BTreeSet<RecordName>) {
         let durable = self.in_flight.take().expect("a batch is in flight");
         self_assert!(durable.batch.is_pending(), "results were released before their batch was durable");
         self_assert!(durable.batch.number < self.gathering.batch.number);

@@ -12,6 +12,7 @@ use crate::host::observe::{BatchNumber, CommitEvent, RecordName, TransitionNumbe
 use crate::locked;
 use crate::store::BatchError;
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Waker};
@@ -25,7 +26,7 @@ pub(super) type Dependencies = SmallVec<(RecordName, BatchNumber), 2>;
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// The batch is durable. `removed` lists the records that it removed.
-    Durable { removed: Vec<RecordName> },
+    Durable { removed: BTreeSet<RecordName> },
     /// This batch or its predecessor could not be written, and its transitions are undone.
     Failed(Arc<BatchError>),
     /// The writer task stopped before the batch ended, so it is unknown whether the batch is durable.
@@ -61,7 +62,7 @@ impl Batch {
     /// A placeholder with number 0, for results that need not wait for any write.
     pub(super) fn already_durable(host: &Host) -> Arc<Self> {
         let batch = Self::new(host, BatchNumber(0));
-        batch.resolve(Outcome::Durable { removed: Vec::new() });
+        batch.resolve(Outcome::Durable { removed: BTreeSet::new() });
         batch
     }
 

@@ -8,6 +8,7 @@ use crate::bugs::Bug;
 use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{RecordName, Roles, Step};
 use crate::self_assert;
+use std::collections::BTreeSet;
 
 impl FileStore {
     /// Rewrites every marker whose state is unknown, so that this batch's flush makes it durable, and returns
@@ -20,6 +21,7 @@ impl FileStore {
         &self,
         removed: &[RecordName],
     ) -> Result<Vec<RecordName>, DiskError> {
+        let removed = BTreeSet::from_iter(removed);
         let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
             let path = marker_path(&self.root, *name);
