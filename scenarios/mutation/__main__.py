@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from build import build, rejected_ids
+from build import build, check_regressions, rejected_ids
 from errors import MeasurementError
 from mutants import GROUPS, Mutant, find_mutants
 from regressions import Regression, read_regressions
@@ -187,6 +187,8 @@ def main() -> int:
     if options.regressions:
         selected_regressions = select_edits(harmless if options.harmless else faulty, options.filters)
     if options.list:
+        if options.regressions:
+            check_regressions(ROOT, WORK / "check", regressions)
         print_list([*selected_mutants, *selected_regressions], exclusions)
         return 0
     if not options.no_build:

@@ -48,9 +48,9 @@ def write_tree(tree: Path, sources: dict[Path, bytes]) -> None:
             file.write_bytes(content)
 
 
-def compile_tree(work: Path, mutants: list[Mutant]) -> set[str]:
-    """Builds the edited copy, and returns the ids of the mutants whose lines do not compile."""
-    command = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--workspace"]
+def compile_tree(work: Path, mutants: list[Mutant], action: tuple[str, ...]) -> set[str]:
+    """Runs cargo on the edited copy, and returns the ids of the mutants whose lines do not compile."""
+    command = [os.environ.get("CARGO", "cargo"), *action, "--quiet"]
     command += ["--message-format=json", f"--target-dir={work / 'target'}"]
     # The repository's rustc wrapper only affects tests, and its copy is not executable.
     environment = os.environ | {"RUSTC_WORKSPACE_WRAPPER": ""}
@@ -70,13 +70,19 @@ def rejected_ids(work: Path) -> set[str]:
     return set(file.read_text().split()) if file.exists() else set()
 
 
+def check_regressions(root: Path, work: Path, regressions: list[Regression]) -> None:
+    """Fails unless the regressions compile. It takes a fraction of the time of a build."""
+    write_tree(work / "tree", mutated_sources(root, [], regressions))
+    compile_tree(work, [], ("check", "--package=groundhog-engine", "--all-features"))
+
+
 def build(root: Path, work: Path, mutants: list[Mutant], regressions: list[Regression]) -> None:
     """Compiles repeatedly, each time without the mutants that were rejected, until the build succeeds."""
     rejected = rejected_ids(work)
     while True:
         viable = [mutant for mutant in mutants if mutant.id not in rejected]
         write_tree(work / "tree", mutated_sources(root, viable, regressions))
-        newly_rejected = compile_tree(work, viable)
+        newly_rejected = compile_tree(work, viable, ("build", "--workspace"))
         if not newly_rejected:
             break
         rejected |= newly_rejected

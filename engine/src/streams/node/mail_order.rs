@@ -68,7 +68,7 @@ pub(super) fn decode_in_order<Tag>(inbox: Vec<Mail<Tag>>) -> Vec<DecodedMail<Tag
 /// The mail of one stream whose turn has come, and which the pass has not admitted.
 pub(super) struct Backlog<Tag> {
     /// In the order of their sequences.
-    due: VecDeque<DueMail<Tag>>,
+    pub due: VecDeque<DueMail<Tag>>,
     /// The sequences that only a later pass can admit.
     pub set_aside: BTreeSet<Sequence>,
     /// Whether a limit refuses all new mail of the stream.
