@@ -175,7 +175,8 @@ impl Campaign {
                     Some((outcome, log))
                 })
             };
-            confirm_costs(plan, outcome, &kinds, &run);
+            let log = recording.as_ref().map(|recording| &recording.messages);
+            confirm_costs(plan, outcome, log, &kinds, &run);
             if self.targets[target].finds_bottleneck {
                 bottleneck::add_if_overloaded(plan, outcome, |variant| Some(run(variant)?.0));
             }

@@ -81,8 +81,15 @@ pub struct ConfirmedKinds {
 /// Simulates a plan, and records its messages.
 type Simulate<'a> = &'a dyn Fn(&Plan) -> Option<(Outcome, MessageLog)>;
 
-/// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed.
-pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds, run: Simulate<'_>) {
+/// Adds a [`Removal`] for each of `kinds` to the outcome of a plan that has passed. `log` has the messages of that run,
+/// if they were kept.
+pub fn confirm_costs(
+    plan: &Plan,
+    outcome: &mut Outcome,
+    log: Option<&MessageLog>,
+    kinds: &ConfirmedKinds,
+    run: Simulate<'_>,
+) {
     let is_required = |kind: &str| kinds.required.iter().any(|required| required == kind);
     let measured = outcome.measurements();
     let effects = measured.effects.iter().map(|effect| (effect.kind, effect.traced));
@@ -97,8 +104,9 @@ pub fn confirm_costs(plan: &Plan, outcome: &mut Outcome, kinds: &ConfirmedKinds,
     let events = runs.saturating_mul(outcome.events + outcome.probing_events);
     // Real processes are slow however few events they have.
     let is_large = plan.protection.is_external() || events > MAX_OPTIONAL_EVENTS;
+    let latencies = log.map(Latencies::of);
     let mut laboratory =
-        Laboratory { plan, results: Results::of(outcome), run, latencies: None, other_orders: Vec::new() };
+        Laboratory { plan, results: Results::of(outcome), run, latencies, other_orders: Vec::new() };
     for (kind, effect) in effects {
         let faster = Delays { messages: effect.delayed, longest_ns: 0 };
         let as_traced = Removal { fewer: Removal::traced(&effect), faster, ..Removal::default() };
@@ -142,7 +150,7 @@ struct Laboratory<'a> {
     plan: &'a Plan,
     results: Results,
     run: Simulate<'a>,
-    /// An outcome lacks them, so the first experiment repeats the plan.
+    /// If the run kept no messages, the first experiment repeats the plan to get them.
     latencies: Option<Latencies>,
     /// Filled when a difference first needs the noise.
     other_orders: Vec<(Results, Latencies)>,
