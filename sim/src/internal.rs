@@ -210,10 +210,6 @@ pub mod protections {
         pub use crate::protections::streams::workload::store_acts::{RecordOf, StoreAct};
         pub use crate::protections::streams::world::transport_benchmark::run_transport_alone;
 
-        pub mod benchmark_plans {
-            pub use crate::protections::streams::workload::benchmark_plans::{FEWEST_NODES, messages};
-        }
-
         pub mod event {
             pub use crate::protections::streams::event::{Event, Observed, Report};
 
@@ -248,12 +244,6 @@ pub mod protections {
 
         pub mod ring {
             pub use crate::protections::streams::ring::{Order, View};
-        }
-
-        pub mod workload {
-            pub mod benchmark_plans {
-                pub use crate::protections::streams::workload::benchmark_plans::admissions;
-            }
         }
     }
 }

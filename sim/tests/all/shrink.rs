@@ -12,9 +12,9 @@ use groundhog_sim::internal::explore::shrink::{
 };
 use groundhog_sim::internal::plan::{Death, Fault, FaultKind, When};
 use groundhog_sim::internal::protections::streams::Act;
-use groundhog_sim::internal::protections::streams::workload::benchmark_plans;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Crypto, Plan};
+use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use proptest::prelude::*;

@@ -23,11 +23,7 @@ fn charts(build_charts: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, S
     let outcome =
         Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() };
     // Any plan will do, because the outcome has no faults to look up in it.
-    let plan = benchmark_plans::admissions(
-        groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
-        1,
-        Crypto::KeyedHash,
-    );
+    let plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
     build_charts((&plan, &outcome))
 }
 

@@ -15,6 +15,7 @@ use crate::process::print::text;
 use crate::runner::calibration::thread_time_ns;
 use crate::runner::campaign::executable;
 use crate::runner::exit::{exit_on_interrupt, print_with_statistics};
+use clap::Args;
 use groundhog_reports::Exit;
 use measure::{Costs, Meter, Settings};
 use nodes::{GuardNode, ReceiptsNode, RegistryNode, StreamsNode};
@@ -25,9 +26,19 @@ use std::process::Command;
 /// The protections that can be measured. The guard has two kinds of store.
 pub const PROTECTIONS: [&str; 5] = ["streams", "guard", "guard-journal", "registry", "receipts"];
 
-/// Measures one of [`PROTECTIONS`]. The process must be new, because a leak could hide in memory that is
-/// resident but free.
-pub fn main(protection: &str, json: bool) -> Result<Exit> {
+/// Check the memory and CPU time of a protection's production code, as a nightly run does.
+#[derive(Args)]
+pub struct Arguments {
+    /// The protection to measure.
+    #[arg(long, value_name = "NAME", value_parser = PROTECTIONS)]
+    protection: String,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The process must be new, because a leak could hide in memory that is resident but free.
+pub fn main(&Arguments { ref protection, json }: &Arguments) -> Result<Exit> {
     restart_without_huge_pages()?;
     let costs = exit_on_interrupt(&current_command_line(), || measure_protection(protection))??;
     let mut failures = costs.failures(protection);

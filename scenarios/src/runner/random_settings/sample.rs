@@ -318,11 +318,7 @@ mod tests {
     #[test]
     fn the_work_of_an_action_depends_on_its_count_and_not_on_the_attackers_number() {
         let work = |keys, count| {
-            let mut plan = benchmark_plans::admissions(
-                groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
-                1,
-                Crypto::KeyedHash,
-            );
+            let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
             plan.actions[0].act = Act::Signalling { keys, count, every_us: 0 }.into();
             estimate_work(&plan)
         };

@@ -1,7 +1,7 @@
 //! Commands that the files of a release need, or that its manual showed.
 
 use super::{FIRST_RELEASE, Fixtures, SIXTH_RELEASE};
-use crate::common::{exit, groundhog, stderr, stdout, stdout_json};
+use crate::common::{exit, stderr, stdout, stdout_json};
 
 #[test]
 fn sweep_applies_the_image_limit() {
@@ -22,21 +22,6 @@ fn store_clear_uses_the_given_network_id() {
     // The store was written for network 7.
     assert!(stderr(&fixtures.run(&format!("{clear} 8"), exit::ERROR)).contains("has no record"));
     fixtures.run(&format!("{clear} 7"), exit::SUCCESS);
-}
-
-#[test]
-fn bench_retained_reports_its_json_fields() {
-    // The exit code depends on timing, so it is not checked.
-    let retained = stdout_json(&groundhog(&[
-        "bench",
-        "retained",
-        "--repeat=1",
-        "--admissions=1024",
-        "--many=200",
-        "--json",
-    ]));
-    assert_eq!(retained["rows"][1]["retained"], 200);
-    assert_eq!(retained["rows"][1]["admissions"], 1_024);
 }
 
 #[test]

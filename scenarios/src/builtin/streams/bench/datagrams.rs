@@ -6,6 +6,7 @@ use bytes::Bytes;
 use groundhog_sim::internal::plan::LinkPlan;
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
+use groundhog_sim::protections::streams::benchmark_plans;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -54,11 +55,7 @@ impl Program for Datagrams {
 pub fn plan(nodes: u16, datagrams_per_node: u32, received: &Arc<AtomicU64>) -> Plan {
     let protection = protected(Datagrams { nodes, datagrams_per_node, received: Arc::clone(received) });
     // Take the nodes and timing from the network benchmark, without its workload.
-    let base = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
-        nodes,
-        datagrams_per_node,
-        INTERVAL_US,
-    );
+    let base = benchmark_plans::messages(nodes, datagrams_per_node, INTERVAL_US);
     // Keep the links between consecutive nodes, and the one from the first node to the last. A link's end `a`
     // has the lower id.
     let is_on_ring = |link: &&LinkPlan| {

@@ -2,7 +2,6 @@
 
 pub mod admissions;
 mod datagrams;
-pub mod retained;
 pub mod world;
 
 use std::time::Duration;

@@ -144,11 +144,7 @@ impl Arguments {
 
     /// The number of messages sent and delivered without a protection engine, and the CPU time that took.
     fn time_network(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
-        let plan = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
-            nodes,
-            self.messages / u32::from(nodes),
-            every_us,
-        );
+        let plan = benchmark_plans::messages(nodes, self.messages / u32::from(nodes), every_us);
         let (outcome, time) = self.fastest_run(&plan, run_transport_alone)?;
         Ok((outcome.dispatched, time))
     }
@@ -161,7 +157,7 @@ impl Arguments {
 
 /// Runs a plan, and returns its outcome and CPU time. Fails if an invariant is violated or a message is lost.
 /// The time is that of the whole process, so nothing else may run in it.
-pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Duration), Box<Failure>> {
+fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Duration), Box<Failure>> {
     let processor_time = || {
         let time = clock_gettime(ClockId::ProcessCPUTime);
         Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
@@ -192,11 +188,7 @@ mod tests {
 
     #[test]
     fn a_run_of_the_network_alone_fails_if_a_message_is_lost() {
-        let mut plan = groundhog_sim::internal::protections::streams::benchmark_plans::messages(
-            NETWORK_NODES[0],
-            40,
-            SPARSE_EVERY_US,
-        );
+        let mut plan = benchmark_plans::messages(NETWORK_NODES[0], 40, SPARSE_EVERY_US);
         assert!(timed_run(&plan, run_transport_alone).is_ok());
         plan.links[0].ordered = false;
         plan.links[0].loss_per_mille = 500;

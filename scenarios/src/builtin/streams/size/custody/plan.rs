@@ -44,11 +44,7 @@ const DAY_US: u64 = 86_400_000_000;
 /// The plan in which `lost` mails are lost. It has no other traffic or faults, and all clocks are accurate.
 pub fn lost_mail_plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
     // Start from a benchmark's plan. Its load is removed below.
-    let mut plan = benchmark_plans::admissions(
-        groundhog_sim::internal::protections::streams::benchmark_plans::FEWEST_NODES,
-        1,
-        Crypto::KeyedHash,
-    );
+    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
     "size custody".clone_into(&mut plan.scenario);
     plan.seed = seed;
     plan.schedule_seed = seed;
