@@ -168,11 +168,12 @@ impl BaselineChecks {
         let triage = Some(worker.results.violations.triage(Phase::Baselines));
         let measure =
             || slowdowns::measure(targets, &seeds, worker.jobs(), &run_settings, worker.monitor, triage);
-        let Measurements { finished, trends, violating, failures } =
+        let Measurements { finished, trends, violating, required, failures } =
             worker.run_part(slowdowns::PART, turn.deadline, &run_settings.stop, measure);
         self.measurements.finished.extend(finished);
         self.measurements.trends.extend(trends);
         self.measurements.violating.extend(violating);
+        self.measurements.required.extend(required);
         self.measurements.failures.extend(failures);
     }
 
@@ -181,6 +182,9 @@ impl BaselineChecks {
         let Self { items, missing, measurements, .. } = self;
         let estimate = worker.pace().time_for(&items);
         worker.results.phases().trend_metrics.extend(measurements.trends);
+        for (target, required) in measurements.required {
+            worker.results.tally().by_target[target].required.add(required);
+        }
         if items.is_empty() && missing.is_none() && measurements.failures.is_empty() {
             return estimate;
         }

@@ -11,6 +11,7 @@ use crate::process::print::text;
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::Monitor;
+use crate::runner::campaign::required::Required;
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::campaign::{Campaign, Repeat};
@@ -48,8 +49,15 @@ pub struct Measurements {
     pub trends: BTreeMap<String, BTreeMap<String, u64>>,
     /// The names of the scenarios that violated an invariant.
     pub violating: Vec<String>,
+    /// How the seeds met the requirements of their scenario, with the index of each target.
+    pub required: Vec<(usize, Required)>,
     /// Violations, and runs that could not finish.
     pub failures: Vec<Failure>,
+}
+
+/// The command that repeats one seed of a baseline.
+pub fn repeat_command(target: &Target, seed: u64) -> String {
+    with_program(command(["run", &target.argument, "--seed", &seed.to_string()]))
 }
 
 /// Runs the seeds in `work` in order, without swarm testing or injected bugs, until the stop flag of
@@ -62,9 +70,7 @@ pub fn measure(
     monitor: &Monitor,
     triage: Option<Triage<'_>>,
 ) -> Measurements {
-    let repeat = |target: usize, seed: u64| {
-        with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
-    };
+    let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed);
     let by_target =
         run_seeds(targets, work, jobs, run_settings, monitor, triage.map(|triage| (triage, &repeat as _)));
     let mut measurements = Measurements::default();
@@ -82,6 +88,9 @@ pub fn measure(
         if !target_results.totals.broken.is_empty() {
             measurements.violating.push(targets[*index].scenario_name().to_owned());
         }
+        let mut required = target_results.required.clone();
+        required.0.values_mut().for_each(|seeds| seeds.worst.is_of_baseline = true);
+        measurements.required.push((*index, required));
         let all_seeds_finished =
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
@@ -102,12 +111,12 @@ fn run_seeds(
     monitor: &Monitor,
     triage: Option<(Triage<'_>, Repeat<'_>)>,
 ) -> Vec<TargetResults> {
-    // Unlike in the rest of a nightly run, each seed has the signatures and limits that its scenario specifies.
+    // Unlike in the rest of a nightly run, each seed runs exactly as its scenario specifies.
     let plain_targets = targets
         .iter()
         .map(|target| Target {
             swarm: false,
-            checks_requirements: false,
+            rest_one_in: None,
             ed25519_one_in: None,
             small_limit_seeds: None,
             ..target.clone()

@@ -28,6 +28,9 @@ pub struct JudgedSeed {
     pub value: Option<f64>,
     /// The value and what it covers, or why the requirement is invalid.
     pub observed: String,
+    /// Whether it ran as a seed of a baseline, without the settings that a nightly run gives a new seed.
+    #[serde(default)]
+    pub is_of_baseline: bool,
 }
 
 /// By the text of the requirement.
@@ -72,6 +75,7 @@ impl Required {
                 seed: plan.seed,
                 value,
                 observed,
+                is_of_baseline: false,
             };
             required
                 .0
@@ -85,7 +89,7 @@ impl Required {
     }
 
     /// Adds other seeds. Of equally bad ones the lowest is kept, so their order does not matter.
-    pub(super) fn add(&mut self, other: Self) {
+    pub fn add(&mut self, other: Self) {
         for (text, other) in other.0 {
             let Some(seeds) = self.0.get_mut(&text) else {
                 self.0.insert(text, other);

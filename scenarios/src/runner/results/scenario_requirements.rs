@@ -4,6 +4,7 @@ use super::seeds::SeedResults;
 use crate::process::external::with_program;
 use crate::process::invocation::quote;
 use crate::runner::campaign::required::{JudgedSeed, JudgedSeeds};
+use crate::runner::slowdowns;
 use groundhog_reports::internal::one_line;
 use groundhog_reports::internal::requirement::{RequirementResult, Standing};
 use groundhog_reports::{Failure, Part};
@@ -87,9 +88,14 @@ impl<'r> ScenarioRequirements<'r> {
                 failures.push(failure);
                 continue;
             };
-            let mut repeat = (self.seeds.repeat)(row.target, seeds.worst.seed);
+            let target = &self.seeds.targets[row.target];
+            let mut repeat = if seeds.worst.is_of_baseline {
+                slowdowns::repeat_command(target, seeds.worst.seed)
+            } else {
+                (self.seeds.repeat)(row.target, seeds.worst.seed)
+            };
             // A built-in scenario has no requirements under the settings of a nightly run's seed.
-            if self.seeds.targets[row.target].pristine && self.is_nightly {
+            if target.pristine && self.is_nightly {
                 let options = repeat.strip_suffix(&with_program(String::new())).unwrap_or(&repeat);
                 repeat = with_program(format!("{options} --require {}", quote(&row.text)));
             }

@@ -138,6 +138,25 @@ fn a_nightly_run_checks_requirements_in_its_shards_and_knows_the_misses_of_an_ol
 }
 
 #[test]
+fn a_nightly_run_fails_if_only_a_seed_of_the_baseline_misses_a_requirement() {
+    let scenario = with_random_partition("require = ['undelivered{to=2}==0']");
+    scenario.assert(
+        "baseline update --scenario test.toml --baselines base --reason first",
+        exit::SUCCESS,
+        "",
+    );
+    let passes = |seed: &u64| scenario.command(&format!("run test.toml --seed {seed}")).status.success();
+    let seed = (100..200).find(passes).unwrap();
+    let nightly = format!("nightly test.toml --from {seed} --seeds 1");
+    scenario.assert(&nightly, exit::SUCCESS, "");
+    let nightly = format!("{nightly} --baselines base");
+    let text = scenario.assert(&nightly, exit::METRIC_MISSED, "of 11 seeds that ran as written");
+    assert!(text.contains(" run test.toml --seed ") && !text.contains("--swarm"), "{text}");
+    let with_older = format!("{nightly} --with {}", crate::nightly_known::THIS_BUILD);
+    scenario.assert(&with_older, exit::SUCCESS, "KNOWN undelivered{to=2}==0");
+}
+
+#[test]
 fn swarm_testing_waives_the_requirements_of_a_built_in_scenario() {
     let output = crate::common::groundhog(&["run", "custody-stall-reset", "--swarm", "--json"]);
     let notes = crate::common::stderr(&output);
