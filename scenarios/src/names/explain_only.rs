@@ -117,7 +117,7 @@ fn percentile_term(percentile: &Percentile) -> Term {
         denominator /= 10;
     }
     let about = format!(
-        "The latency that {} of {} messages did not exceed.",
+        "The latency that {} of {} messages did not exceed. A requirement counts undelivered messages as infinitely late.",
         count(numerator.into()),
         count(denominator)
     );

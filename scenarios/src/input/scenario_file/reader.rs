@@ -170,11 +170,15 @@ impl<'a> Reader<'a> {
         }
         let section = assignment.key.split('.').next().unwrap_or_default();
         if let Some((_, name)) = assignment.key.split_once('.')
-            && self.known.contains(&name)
             && !assignment.is_setting
         {
-            let message = format!("`{name}` is a top-level key; move it above the first [section]");
-            return Err(self.error(assignment, assignment.key_offset, message));
+            // TOML reads `machines.flush_us = 3000` below a header as a table inside that section.
+            let is_section = assignment.value.get_ref().is_table() && self.sections.contains(&name);
+            if is_section || self.known.contains(&name) {
+                let kind = if is_section { "section" } else { "key" };
+                let message = format!("`{name}` is a top-level {kind}; move it above the first [section]");
+                return Err(self.error(assignment, assignment.key_offset, message));
+            }
         }
         let names = self.known.iter().copied().chain(self.sections()).chain([script::SECTION]);
         let first_item = assignment.value.get_ref().get(0).map(Spanned::get_ref);

@@ -33,6 +33,10 @@ fn every_error_names_file_line_and_key_and_what_was_expected() {
     for (body, expected) in [
         ("[links]\nchanels = 2", "test.toml:5: links.chanels: no such key; the nearest is `links.channels`"),
         ("[link]\nchannels = 2", "test.toml:4: link: no such key; the nearest is `links`"),
+        (
+            "[links]\nmachines.flush_us = 3000",
+            "test.toml:5: links.machines: `machines` is a top-level section; move it above the first [section]",
+        ),
         ("[links]\nchannels = 5", "test.toml:5: links.channels: expected an integer from 1 to 4, found 5"),
         (
             "[links]\nchannels = \"two\"",
