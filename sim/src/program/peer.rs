@@ -273,14 +273,9 @@ impl Peer {
     /// Records [`NodeEvent::Blamed`] for custom invariants: the node penalizes a peer because of this packet,
     /// which must still be decided. `what` is a kebab-case label.
     pub fn blame(&self, packet: &Packet, what: &'static str) {
-        let event = NodeEvent::Blamed {
-            message: packet.id(),
-            node: self.id(),
-            life: self.life(),
-            copy: packet.copy,
-            what,
-        };
-        self.record_event(&event);
+        let message = packet.id();
+        let copy = packet.copy;
+        self.record_event(&NodeEvent::Blamed { message, node: self.id(), life: self.life(), copy, what });
     }
 
     /// Records [`NodeEvent::Noted`] about one copy of a message, for custom invariants and the timeline.

@@ -8,7 +8,6 @@ use super::races;
 use crate::plan::Draft;
 use crate::plan::keys::program::{MAX_DRILL_MS, SERVER};
 use crate::program::checks::ServerAccess;
-use crate::program::event::NodeEvent;
 use crate::program::tested_topics::TopicReport;
 use crate::program::transport::{self, Transport, drills, late_crashes};
 use crate::program::work::Packet;
@@ -179,13 +178,7 @@ pub(crate) fn hold_reply(world: &mut World, replica: NodeId, messages: &[Message
     holds.held_until = Some(round.after(hold.limit_us));
     let release_at = round.after(hold.release_after_us());
     world.await_until(release_at);
-    world.record_event(&NodeEvent::Noted {
-        message,
-        node: replica,
-        life: world.life(replica),
-        copy: 0,
-        what: HELD,
-    });
+    transport::record_note(world, replica, message, 0, HELD);
     // A request that finds its lock gone is right to refuse.
     world.observe(replica, &ServerAccess::MetFault);
     Some(release_at)

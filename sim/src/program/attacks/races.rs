@@ -4,7 +4,6 @@
 //! An action of the plan arms the race for a sender and a receiver, and the next new packet between them
 //! triggers it. The copy arrives with the original, or one arrives after each call to the shared server.
 
-use crate::program::event::NodeEvent;
 use crate::program::transport::{self, Transport};
 use crate::program::work::{Packet, Work};
 use crate::units::{NodeId, REPLAYED};
@@ -84,13 +83,6 @@ pub(crate) fn copy_after_call(
 }
 
 pub(super) fn hand_over(world: &mut World, node: NodeId, copy: Packet) {
-    let life = world.life(node);
-    world.record_event(&NodeEvent::Noted {
-        message: copy.id(),
-        node,
-        life,
-        copy: REPLAYED,
-        what: COPY_ARRIVES,
-    });
+    transport::record_note(world, node, copy.id(), REPLAYED, COPY_ARRIVES);
     transport::inbox(world, node).work.push(Work::Packet(copy));
 }

@@ -83,14 +83,8 @@ pub(in crate::program) fn refuse(
         refuse_copy(world, node, packet, why);
     }
     let in_order = packet.in_order && !is_overtaken_by_copy(world, node, packet, why);
-    NodeEvent::Refused {
-        message: packet.id(),
-        node,
-        life: world.life(node),
-        copy: packet.copy,
-        in_order,
-        why,
-    }
+    let life = world.life(node);
+    NodeEvent::Refused { message: packet.id(), node, life, copy: packet.copy, in_order, why }
 }
 
 fn refuse_copy(world: &mut World, node: NodeId, packet: &Packet, why: &'static str) {

@@ -10,7 +10,7 @@ use crate::program::attacks::tampering;
 use crate::program::event::{NodeEvent, RETRY_REQUESTED};
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::{Message, Packet, Sent};
-use crate::units::NodeId;
+use crate::units::{MessageId, NodeId};
 use crate::world::World;
 use crate::world::network::REPLAYED;
 use bytes::Bytes;
@@ -78,7 +78,7 @@ pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet:
         return;
     }
     let Sent { message, sender, number, .. } = *packet.sent;
-    record_note(world, node, packet, RETRY_REQUESTED);
+    record_note(world, node, message.id, packet.copy, RETRY_REQUESTED);
     // A sender that has crashed since it sent the packet no longer has the message.
     if !world.is_ready(sender) || world.life(sender) != packet.from_life {
         return world.record(&Event::NotSent {
@@ -106,8 +106,13 @@ pub(in crate::program) fn request_retry(world: &mut World, node: NodeId, packet:
     }
 }
 
-/// Records an event that tells the invariants what happened to `packet`.
-pub(super) fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
-    let life = world.life(node);
-    world.record_event(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
+/// Records an event that tells the invariants what happened to one copy of a message.
+pub(in crate::program) fn record_note(
+    world: &mut World,
+    node: NodeId,
+    message: MessageId,
+    copy: u32,
+    what: &'static str,
+) {
+    world.record_event(&NodeEvent::Noted { message, node, life: world.life(node), copy, what });
 }

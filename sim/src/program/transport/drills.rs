@@ -5,9 +5,8 @@
 //! check their progress at growing intervals and act only while all nodes are idle.
 
 use super::inboxes::held_work;
-use super::{Transport, actions, inbox, replays};
+use super::{Transport, actions, inbox, record_note, replays};
 use crate::plan::{Action, Plan};
-use crate::program::event::NodeEvent;
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
 use crate::program::work::Packet;
@@ -315,8 +314,7 @@ impl Drill {
 
     fn note(&self, world: &mut World, what: &'static str) {
         let Some(message) = self.last_message else { return };
-        let life = world.life(self.to);
-        world.record_event(&NodeEvent::Noted { message, node: self.to, life, copy: 0, what });
+        record_note(world, self.to, message, 0, what);
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) mod late_crashes;
 pub(super) mod replays;
 
 pub(super) use actions::{execute_action, first_due_us, offer_single_message, send_probe};
-pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, request_retry};
+pub(super) use decisions::{MAX_RETRIES, Verdict, packet_decided, record_note, request_retry};
 pub(super) use frames::{FrameHeader, frame_arrived, send_control_message, send_frame, send_packet};
 pub(super) use inboxes::inbox;
 pub(super) use replays::replay;
@@ -211,7 +211,7 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
             transport.record_progress(node, late_crashes::Progress::TookPacket);
             // If the guarantee lasts only for a time horizon, invariants must know when a packet was taken.
             if transport.has_horizon && packet.is_authentic() {
-                decisions::record_note(world, node, packet, TAKEN);
+                record_note(world, node, packet.id(), packet.copy, TAKEN);
             }
         }
     }

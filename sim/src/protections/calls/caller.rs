@@ -152,33 +152,21 @@ impl Caller {
         }
     }
 
-    pub fn refused(&self, Input { id: message, step, .. }: &Input, why: &'static str) {
+    pub fn refused(&self, &Input { id: message, ref step, .. }: &Input, why: &'static str) {
         let copy = u32::from(step.verb == Verb::Repeat);
         let life = self.peer.life();
-        self.record(&NodeEvent::Refused {
-            message: *message,
-            node: step.node,
-            life,
-            copy,
-            in_order: true,
-            why,
-        });
+        self.record(&NodeEvent::Refused { message, node: step.node, life, copy, in_order: true, why });
     }
 
     /// Counts a message as delivered, which may happen any number of times.
-    pub fn delivered(&self, Input { id: message, step, .. }: &Input, is_forged: bool) {
+    pub fn delivered(&self, &Input { id: message, ref step, .. }: &Input, is_forged: bool) {
         let violation = is_forged.then(|| format!("accepted a forgery of action {}", step.action.0));
         self.peer.observe(&Case(Rule::Authentic, violation));
         let copy = u32::from(step.verb == Verb::Repeat);
         let life = self.peer.life();
-        self.record(&NodeEvent::Acted {
-            message: *message,
-            node: step.node,
-            life,
-            copy,
-            intended_ns: step.creator().at.0,
-            sent_ns: step.at.0,
-        });
+        let intended_ns = step.creator().at.0;
+        let sent_ns = step.at.0;
+        self.record(&NodeEvent::Acted { message, node: step.node, life, copy, intended_ns, sent_ns });
     }
 
     /// Like [`Self::delivered`], for an act that must not happen twice.
