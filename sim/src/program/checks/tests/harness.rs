@@ -85,37 +85,21 @@ fn message_id(ordinal: u32) -> MessageId {
 /// The events that `node` records for an input.
 fn events_of(input: Input, node: NodeId) -> Vec<NodeEvent> {
     use Input::*;
+    let (Act(packet) | Take(packet) | Refuse(packet) | RefuseInOrder(packet) | Challenge(packet)) = input
+    else {
+        return Vec::new();
+    };
+    let message = message_id(packet.ordinal);
+    let copy = packet.copy;
     let life = Life(0);
-    let noted = |PacketId { ordinal, copy }, what| NodeEvent::Noted {
-        message: message_id(ordinal),
-        node,
-        life,
-        copy,
-        what,
-    };
-    let refused = |PacketId { ordinal, copy }, in_order, why| NodeEvent::Refused {
-        message: message_id(ordinal),
-        node,
-        life,
-        copy,
-        in_order,
-        why,
-    };
+    let noted = |what| NodeEvent::Noted { message, node, life, copy, what };
+    let refused = |in_order, why| NodeEvent::Refused { message, node, life, copy, in_order, why };
     match input {
-        Act(PacketId { ordinal, copy }) => {
-            vec![NodeEvent::Acted {
-                message: message_id(ordinal),
-                node,
-                life,
-                copy,
-                intended_ns: 0,
-                sent_ns: 0,
-            }]
-        }
-        Take(packet) => vec![noted(packet, TAKEN)],
-        Refuse(packet) => vec![refused(packet, false, "replay")],
-        RefuseInOrder(packet) => vec![refused(packet, true, "replay")],
-        Challenge(packet) => vec![refused(packet, true, CHALLENGE), noted(packet, RETRY_REQUESTED)],
+        Act(_) => vec![NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 }],
+        Take(_) => vec![noted(TAKEN)],
+        Refuse(_) => vec![refused(false, "replay")],
+        RefuseInOrder(_) => vec![refused(true, "replay")],
+        Challenge(_) => vec![refused(true, CHALLENGE), noted(RETRY_REQUESTED)],
         AtMs(_) | AtNode(_) | Crash | Lose(_) => Vec::new(),
     }
 }

@@ -4,7 +4,7 @@
 //! A history is a list of [`Step`]s at one receiver with one peer. A verdict's transition number is its index
 //! in the history.
 
-use super::tests::plan;
+use super::tests::{disk_answer, plan};
 use super::{CommitCost, Standings, Verdicts};
 use crate::accounts::account;
 use crate::ledger::diskless_view::DisklessView;
@@ -107,30 +107,14 @@ impl Harness {
             }
             Durable => self.commit(CommitEvent::BatchDurable { batch }),
             Fail { digest } => {
-                self.event(&Event::DiskAnswered {
-                    node: RECEIVER,
-                    life: Life(0),
-                    number: 0,
-                    operation: DiskOperation::Flush,
-                    bytes: 0,
-                    error: Some(DiskErrorKind::Io),
-                    injected: true,
-                });
+                self.event(&disk_answer(Life(0), DiskOperation::Flush, Some(DiskErrorKind::Io)));
                 self.commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest: [digest; 32] });
             }
             Release { transition: number } => self.commit(CommitEvent::Released {
                 transition: TransitionNumber(number),
                 depends: &[(record, batch)],
             }),
-            Flush(operation) => self.event(&Event::DiskAnswered {
-                node: RECEIVER,
-                life: Life(0),
-                number: 0,
-                operation,
-                bytes: 0,
-                error: None,
-                injected: false,
-            }),
+            Flush(operation) => self.event(&disk_answer(Life(0), operation, None)),
             NotDurable => {
                 self.report(&GuardEvent::Dropped { peer, sequence: Sequence(5), reason: "not-durable" })
             }

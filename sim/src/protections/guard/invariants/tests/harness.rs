@@ -4,7 +4,7 @@
 use super::disks::FakeDisks;
 use crate::invariants::Effect;
 use crate::ledger::event::{Event, Observation};
-use crate::plan::{Death, Draw, Plan, Scenario, generate};
+use crate::plan::{Death, DiskOperation, Draw, Plan, Scenario, generate};
 use crate::program::{NodeEvent, protected};
 use crate::protections::guard::invariants::all;
 use crate::protections::guard::{Guard, Observed};
@@ -82,6 +82,12 @@ pub(super) struct Findings {
 
 pub(super) const NO_FAULT: Option<Effect> = None;
 
+/// The receiver's disk completes an operation, or fails it with an injected `error`.
+pub fn disk_answer(life: Life, operation: DiskOperation, error: Option<DiskErrorKind>) -> Event<'static> {
+    let injected = error.is_some();
+    Event::DiskAnswered { node: RECEIVER, life, number: 0, operation, bytes: 0, error, injected }
+}
+
 /// Passes the events of a history to `emit`, and returns the time at which the history ends.
 fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> SimTime {
     let mut now = SimTime(0);
@@ -129,28 +135,17 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
             Refuses { message, age_s, reason: why } => {
                 observe(&arrived(message, RECEIVER, age_s));
                 let message = id(message);
-                observe(&NodeEvent::Refused {
-                    message,
-                    node: RECEIVER,
-                    life,
-                    copy: 0,
-                    // `true` would claim that the packet is new and that no later one has arrived.
-                    in_order: false,
-                    why,
-                });
+                // `true` would claim that the packet is new and that no later one has arrived.
+                let in_order = false;
+                observe(&NodeEvent::Refused { message, node: RECEIVER, life, copy: 0, in_order, why });
             }
             ActsOnOwn(message) => {
                 observe(&arrived(message, SENDER, 0));
                 observe(&acted(message, SENDER));
             }
             Blames(message) => {
-                observe(&NodeEvent::Blamed {
-                    message: id(message),
-                    node: RECEIVER,
-                    life,
-                    copy: 0,
-                    what: "replay",
-                });
+                let message = id(message);
+                observe(&NodeEvent::Blamed { message, node: RECEIVER, life, copy: 0, what: "replay" });
             }
             Restarts => {
                 let death = Death::Process;
@@ -161,18 +156,7 @@ fn emit_history(steps: &[Step], mut emit: impl FnMut(SimTime, &Event<'_>)) -> Si
                 incarnation += 1;
                 emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
             }
-            DiskFails => emit(
-                now,
-                &Event::DiskAnswered {
-                    node: RECEIVER,
-                    life,
-                    number: 0,
-                    operation: crate::plan::DiskOperation::Flush,
-                    bytes: 0,
-                    error: Some(DiskErrorKind::Io),
-                    injected: true,
-                },
-            ),
+            DiskFails => emit(now, &disk_answer(life, DiskOperation::Flush, Some(DiskErrorKind::Io))),
             SecondsPass(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
         }
     }

@@ -5,7 +5,7 @@
 mod disks;
 mod harness;
 
-pub(super) use harness::plan;
+pub(super) use harness::{disk_answer, plan};
 
 use crate::invariants::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use disks::{COVERED, record_up_to, rollback};

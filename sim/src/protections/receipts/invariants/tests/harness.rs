@@ -11,7 +11,6 @@ use crate::units::{ActionId, FrameNumber, Lane};
 
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
-const BOOT: Life = Life(0);
 
 /// A view in which every node's counters report this number of abandoned messages.
 pub(super) fn given_up(given_up: u64) -> DisklessView<FailureCounts> {
@@ -72,36 +71,23 @@ impl TestEvent {
         violations: &mut Vec<Violation>,
     ) {
         let mut emit = |event: &Event<'_>| invariant.event(at, event, view, violations);
-        let noted = |node, what, attempt: TestAttempt| NodeEvent::Noted {
-            message: attempt.message(),
-            node,
-            life: BOOT,
-            copy: attempt.copy,
-            what,
-        };
+        let life = Life(0);
+        let node = RECEIVER;
         match self {
-            ReceiverNotes(what, attempt) => emit(&Event::Seen { event: &noted(RECEIVER, what, attempt) }),
-            SendEnds(what, attempt) => emit(&Event::Seen { event: &noted(SENDER, what, attempt) }),
-            StartsHandler(attempt) => {
-                let acted = NodeEvent::Acted {
-                    message: attempt.message(),
-                    node: RECEIVER,
-                    life: BOOT,
-                    copy: attempt.copy,
-                    intended_ns: 0,
-                    sent_ns: 0,
-                };
+            ReceiverNotes(what, attempt) | SendEnds(what, attempt) => {
+                let node = if matches!(self, SendEnds(..)) { SENDER } else { RECEIVER };
+                let noted =
+                    NodeEvent::Noted { message: attempt.message(), node, life, copy: attempt.copy, what };
+                emit(&Event::Seen { event: &noted });
+            }
+            StartsHandler(attempt @ TestAttempt { copy, .. }) => {
+                let message = attempt.message();
+                let acted = NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 };
                 emit(&Event::Seen { event: &acted });
             }
-            Refuses(why, attempt) => {
-                let refused = NodeEvent::Refused {
-                    message: attempt.message(),
-                    node: RECEIVER,
-                    life: BOOT,
-                    copy: attempt.copy,
-                    in_order: false,
-                    why,
-                };
+            Refuses(why, attempt @ TestAttempt { copy, .. }) => {
+                let message = attempt.message();
+                let refused = NodeEvent::Refused { message, node, life, copy, in_order: false, why };
                 emit(&Event::Seen { event: &refused });
             }
             StartsSend(attempt) => {
@@ -117,14 +103,10 @@ impl TestEvent {
                 channel: 0,
                 bytes: 1,
             }),
-            ReceiverCrashes => emit(&Event::Died {
-                node: RECEIVER,
-                life: BOOT,
-                death: Death::Process,
-                gathering: false,
-                fault: None,
-                during: None,
-            }),
+            ReceiverCrashes => {
+                let death = Death::Process;
+                emit(&Event::Died { node, life, death, gathering: false, fault: None, during: None });
+            }
             FaultsEnd => emit(&Event::Quiesced),
         }
     }
