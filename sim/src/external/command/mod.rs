@@ -118,38 +118,20 @@ impl ExternalProgram {
         })
     }
 
-    /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing,
-    /// each run reports that. This replaces any earlier server.
-    ///
-    /// # Errors
-    /// If `words` is empty, or no argument of the program has `{port}`.
-    pub(crate) fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
-        let server = Server::new(words)?;
-        if !self.uses_port(0) {
-            return Err(SetupError::Server(
-                "the program reaches the server at 127.0.0.1:{port}, so one of its arguments after `--` must contain {port}",
-            ));
-        }
-        self.servers = vec![server];
-        Ok(())
-    }
-
-    /// Like [`set_server`](Self::set_server), but keeps the earlier servers, and runs this one on the same node.
-    /// The program reaches the second at `{port2}`, and so on. In `words`, `{port}` is the server's own port.
+    /// Adds a server, which all other nodes reach at `{port}`. Further servers run on the same node, and the
+    /// program reaches the second at `{port2}`, and so on. In `words`, `{port}` is the server's own port. If the
+    /// executable is missing, each run reports that.
     ///
     /// # Errors
     /// If `words` is empty, or no argument of the program has this server's placeholder.
     pub fn add_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
-        if self.servers.is_empty() {
-            return self.set_server(words);
-        }
         let server = Server::new(words)?;
         if !self.uses_port(self.servers.len()) {
             let placeholder = port::placeholder(self.servers.len());
+            let name = if self.has_server() { server.name.as_str() } else { "the server" };
             return Err(SetupError::Placeholder(format!(
-                "the program reaches {} at 127.0.0.1:{placeholder}, so one of its arguments after `--` must \
-                 contain {placeholder}",
-                server.name
+                "the program reaches {name} at 127.0.0.1:{placeholder}, so one of its arguments after `--` must \
+                 contain {placeholder}"
             )));
         }
         self.servers.push(server);
