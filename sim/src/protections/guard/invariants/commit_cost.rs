@@ -123,8 +123,7 @@ impl CommitCost {
                 allowance.has_temporary = false;
                 let spare_blocks = if allowance.has_lacked_space { 0 } else { spare_blocks };
                 if allowance.blank_blocks.replace(spare_blocks).is_some() {
-                    let subject = ViolationSubject::new(node, format!("the store of {node}"));
-                    found.violation_about(subject, "compacted a journal that had room".to_owned());
+                    report(node, "compacted a journal that had room", found);
                 }
                 return;
             }
@@ -168,10 +167,7 @@ impl CommitCost {
         };
         found.checked();
         if *remaining == 0 {
-            found.violation_about(
-                ViolationSubject::new(node, format!("the store of {node}")),
-                excess_text.to_owned(),
-            );
+            report(node, excess_text, found);
         }
         *remaining = remaining.saturating_sub(1);
     }
@@ -207,6 +203,10 @@ impl CommitCost {
             found.reached(coverage::NO_SPACE_FOR_EXTRA_ROOM);
         }
     }
+}
+
+fn report(node: NodeId, mistake: &str, found: &mut Found<'_>) {
+    found.violation_about(ViolationSubject::new(node, format!("the store of {node}")), mistake.to_owned());
 }
 
 impl Judge for CommitCost {
@@ -258,8 +258,7 @@ impl Judge for CommitCost {
                     allowance.leftovers += allowance.batch_files;
                     allowance.must_compact = self.config.has_journal(node, life);
                     if let Some(omission) = allowance.take_omission() {
-                        let subject = ViolationSubject::new(node, format!("the store of {node}"));
-                        found.violation_about(subject, omission.to_owned());
+                        report(node, omission, found);
                     }
                 }
             }
@@ -267,11 +266,7 @@ impl Judge for CommitCost {
                 let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
                 allowance.is_open_unfinished = false;
                 if allowance.must_compact {
-                    let subject = ViolationSubject::new(node, format!("the store of {node}"));
-                    found.violation_about(
-                        subject,
-                        "appended to a journal in which a batch had failed".to_owned(),
-                    );
+                    report(node, "appended to a journal in which a batch had failed", found);
                 }
             }
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {

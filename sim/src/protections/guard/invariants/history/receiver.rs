@@ -94,7 +94,8 @@ struct Copies {
 }
 
 impl Receiver {
-    /// Records that the boot `life` has become ready.
+    /// Records that the boot `life` has become ready, and the damage that faults have done to the peer records
+    /// since the previous boot that did.
     pub fn record_ready(
         &mut self,
         node: NodeId,
@@ -103,14 +104,6 @@ impl Receiver {
         now: SimTime,
         view: &dyn View,
     ) {
-        self.record_damage(node, record_names, now, view);
-        self.ready_at = now;
-        self.life = life;
-    }
-
-    /// Records the damage that faults have done to the peer records since the previous boot that became
-    /// ready. `self.life` and `self.ready_at` must still describe that previous boot.
-    fn record_damage(&mut self, node: NodeId, record_names: &PeerRecordNames, now: SimTime, view: &dyn View) {
         self.is_journal_incomplete = view.has_loaded_incomplete_journal(node)
             && (self.is_journal_incomplete || has_journal_fault_effect(view, node, self.life));
         if self.is_journal_incomplete {
@@ -131,6 +124,8 @@ impl Receiver {
                 }
             }
         }
+        self.ready_at = now;
+        self.life = life;
     }
 
     /// Forgets what the guard kept only in memory.

@@ -185,7 +185,7 @@ impl Verdicts {
         // Dormant peers do not count against `max_peers`, so a table that exceeds it can still accept.
         if let Phase::Running(guard) = phase
             && verdict.is_ok()
-            && guard.exceeds_peer_limit()
+            && guard.tables.exceeds_peer_limit()
         {
             found.reached(ROOM_BESIDE_DORMANT);
         }

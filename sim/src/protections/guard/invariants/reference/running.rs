@@ -23,7 +23,7 @@ use groundhog_engine::internal::host::observe::CommitEvent;
 
 /// The model of a guard that has opened its store.
 pub(super) struct RunningGuard {
-    tables: Tables,
+    pub tables: Tables,
     commits: Commits,
     /// What the latest batch must leave on the disk, unless it has failed.
     latest_batch: Option<StoredRecords>,
@@ -56,11 +56,6 @@ impl RunningGuard {
             unpenalised_forger: None,
             has_disk_error: false,
         }
-    }
-
-    /// Whether the table holds more peers than `max_peers`, which only dormant peers make possible.
-    pub fn exceeds_peer_limit(&self) -> bool {
-        self.tables.exceeds_peer_limit()
     }
 
     /// Compares a report of the engine with the model.
