@@ -61,6 +61,12 @@ struct ActiveSend {
 }
 
 impl ActiveSend {
+    /// A send that must write this attempt now.
+    fn new(message: &Message, attempt: u32, now: Duration) -> Self {
+        let next_step = SendStep::Write { attempt };
+        Self { message: message.clone(), is_in_wait_table: false, window: None, next_step, due_at: now }
+    }
+
     fn schedule(&mut self, next_step: SendStep, due_at: Duration) {
         self.next_step = next_step;
         self.due_at = due_at;
@@ -122,13 +128,7 @@ impl SenderModel {
         // The message that opens an introduction gets an arrival notice instead of a receipt, so its send
         // does not wait.
         let needs_wait_table = self.reads_receipts && message.kind != Kind::Opening;
-        let send = ActiveSend {
-            message: message.clone(),
-            is_in_wait_table: false,
-            window: None,
-            next_step: SendStep::Write { attempt: 1 },
-            due_at: now,
-        };
+        let send = ActiveSend::new(message, 1, now);
         let key = (to, message.id);
         if needs_wait_table && let Some(refusal) = self.wait_table_refusal(config, key) {
             let next_step = SendStep::Return(SendResult::Refused(refusal));
@@ -158,14 +158,7 @@ impl SenderModel {
     /// Starts a send that asks for no receipt. Its only write has the special attempt number `NO_RECEIPT`.
     pub fn begin_without_receipt(&mut self, to: Did, message: &Message, now: Duration) -> Result<(), String> {
         self.check_no_refusal_pending()?;
-        let send = ActiveSend {
-            message: message.clone(),
-            is_in_wait_table: false,
-            window: None,
-            next_step: SendStep::Write { attempt: NO_RECEIPT },
-            due_at: now,
-        };
-        self.sends.insert((to, message.id), send);
+        self.sends.insert((to, message.id), ActiveSend::new(message, NO_RECEIPT, now));
         Ok(())
     }
 
