@@ -67,8 +67,7 @@ pub struct Boot {
 
 impl Boot {
     pub fn new(peer: Peer, role: Role) -> Self {
-        let first_boot = Life(0);
-        let follows_crash = peer.life() > first_boot;
+        let follows_crash = peer.life() > Life(0);
         Self {
             mirror: Mirror::new(peer.clone()),
             config: peer.config(),

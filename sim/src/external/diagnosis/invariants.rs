@@ -35,8 +35,7 @@ impl Judge for NumberOnce {
         if let Some(first_at) = previous_use {
             // What faults did to the sender's files, and its latest crash, can explain the reuse only if they
             // came after the first use.
-            let since_first_boot = Life(0);
-            let mut effects = found.view.effects(node, since_first_boot);
+            let mut effects = found.view.effects(node, Life(0));
             effects.retain(|effect| effect.at >= first_at);
             let subject = ViolationSubject::new(node, format!("the counter of {node} for {to}"));
             let description = format!("used number {number} for {to} twice (t={first_at}, t={})", found.at);

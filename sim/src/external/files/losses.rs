@@ -81,20 +81,15 @@ pub struct LossTracker {
 impl LossTracker {
     /// Notes a completed operation. `number` is that of the disk's latest operation.
     pub fn record_operation(&mut self, operation: &Operation, number: u64) {
+        let mut add_false_flush = |path: &String, call| {
+            self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
+        };
         match operation {
             Operation::Write { path, is_mapped: true, .. } => _ = self.mapped_files.insert(path.clone()),
-            Operation::FalseFlush { path, call } => {
-                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
-            }
-            Operation::FailedFlush(path) => {
-                let call = "an fsync after the one that failed";
-                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
-            }
-            Operation::FlushRange { path, .. } => {
-                // This flush is real. If an earlier write is lost anyway, it was outside the flushed range.
-                let call = "msync of another range";
-                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
-            }
+            Operation::FalseFlush { path, call } => add_false_flush(path, *call),
+            Operation::FailedFlush(path) => add_false_flush(path, "an fsync after the one that failed"),
+            // This flush is real. If an earlier write is lost anyway, it was outside the flushed range.
+            Operation::FlushRange { path, .. } => add_false_flush(path, "msync of another range"),
             Operation::Rename { from, to } => {
                 // A false flush stays with the file under its new name.
                 if let Some(false_flush) = self.false_flushes.remove(from) {

@@ -159,7 +159,7 @@ fn postgres_values(bytes: &[u8]) -> Option<Vec<u8>> {
         values.push(match str::from_utf8(value) {
             _ if length.is_none() => "NULL".to_owned(),
             Ok(text) if !text.contains('\0') => text.to_owned(),
-            _ => value.iter().fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}")),
+            _ => const_hex::encode_prefixed(value),
         });
         bytes = rest;
     }

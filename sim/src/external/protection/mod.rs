@@ -79,10 +79,7 @@ impl Program for Proxy {
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         match with_world(&peer, |world| PlanFields::of(&world.plan).server) {
             Some(server) if server == peer.id() => Box::pin(server::run(peer)),
-            server => {
-                let has_server = server.is_some();
-                Box::pin(node::run(peer, has_server))
-            }
+            server => Box::pin(node::run(peer, server.is_some())),
         }
     }
 

@@ -81,8 +81,7 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
             faults::check_server_index(format_args!("action {}", action.id.0), server_index)?;
         }
     }
-    let mut without_gate_faults = plan.clone();
-    without_gate_faults.faults.clear();
+    let mut without_gate_faults = Plan { faults: Vec::new(), ..plan.clone() };
     for fault in &plan.faults {
         match &fault.kind {
             FaultKind::Own(entry) => faults::check(plan, fault, entry)?,

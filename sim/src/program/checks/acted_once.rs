@@ -77,8 +77,7 @@ impl LatestAct {
     /// the packet arrived, and its latest crash since the act. The report lists them as the cause.
     fn possible_causes(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
-        let since_first_boot = Life(0);
-        let mut effects = found.view.effects(self.node, since_first_boot);
+        let mut effects = found.view.effects(self.node, Life(0));
         // The node cannot have recorded the message before it arrived. An earlier fault is therefore
         // irrelevant, and so is a later one that undid a disk operation from before the arrival.
         effects.retain(|effect| {

@@ -10,11 +10,9 @@ use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 use rustc_hash::FxHashSet;
 
-type UnresolvedMessages = FxHashSet<MessageId>;
-
 /// Checks that every message is acted on, refused, or lost for a known cause.
 #[derive(Debug, Default)]
-pub struct Explained(UnresolvedMessages);
+pub struct Explained(FxHashSet<MessageId>);
 
 impl Explained {
     /// Updates the set of messages that are neither decided nor lost.

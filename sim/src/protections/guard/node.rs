@@ -171,10 +171,9 @@ impl Node {
     }
 
     async fn next_sequence(&self) -> Result<Sequence, IssueError> {
-        let one_sequence = NonZeroU64::MIN;
         match &self.legacy_counter {
             Some(last) => Ok(Sequence(last.fetch_add(1, Ordering::SeqCst) + 1)),
-            None => Ok(self.guard.issue(one_sequence).await?.first),
+            None => Ok(self.guard.issue(NonZeroU64::MIN).await?.first),
         }
     }
 

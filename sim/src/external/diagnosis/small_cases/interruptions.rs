@@ -51,11 +51,9 @@ impl CaseBuilder<'_> {
         let mut cases: Vec<Plan> = self.gate_faults(request).into_iter().map(gate_case).collect();
         if let Some((_, Ending::Crashed(crash))) = end
             && let Some(planned) = self.plan.faults.iter().find(|fault| Some(fault.id) == crash.fault)
-            && let mut kind @ FaultKind::Crash { .. } = planned.kind.clone()
+            && let FaultKind::Crash { death, down_us, survivors, .. } = planned.kind.clone()
         {
-            if let FaultKind::Crash { node, .. } = &mut kind {
-                *node = self.burst.to;
-            }
+            let kind = FaultKind::Crash { node: self.burst.to, death, down_us, survivors };
             let at = When::Time { us: crash.at.as_us() };
             let mut crashes = with_several_seeds(case(Fault::new(planned.id, at, kind, None)));
             cases.splice(..0, crashes.next());

@@ -93,10 +93,9 @@ impl GuardRecord {
             effects.retain(|effect| effect.at >= since);
             effects
         };
-        let first_boot = Life(0);
-        let effects_on_file = |file| recent(view.effects_on(self.node, file, first_boot));
+        let effects_on_file = |file| recent(view.effects_on(self.node, file, Life(0)));
         // A new version of the record is first written to a temporary file.
-        let mut failed_writes = recent(view.effects(self.node, first_boot));
+        let mut failed_writes = recent(view.effects(self.node, Life(0)));
         failed_writes.retain(|effect| {
             matches!(effect.kind, EffectKind::Failed(_))
                 && FileName::parse(effect.path.name()) == FileName::Temporary(self.name)

@@ -187,9 +187,7 @@ fn is_sequence_reused(decision: &Decision, found: &Found<'_>) -> bool {
     let signed = decision.signed;
     let lease = GuardRecord::lease(signed.sender.node);
     let has_durable_counter = signed.legacy_boot.is_none();
-    let since_first_boot = Life(0);
-    let record_format = CURRENT_VERSION;
-    has_durable_counter && lease.has_lost(found.view, since_first_boot, signed.sequence, record_format)
+    has_durable_counter && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
 }
 
 /// Whether the Bloom filter may have reported a new message as a replay. Only an overtaken message is looked
@@ -218,12 +216,11 @@ fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) 
         format!("refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}");
     // The subject selects the faults that the report lists as causes: those of the clocks for a refused
     // timestamp, and otherwise those of the sender's record.
-    let start_of_run = SimTime(0);
     let subject = match kind {
         Some(Stale | Future | Forgotten) => {
             ViolationSubject::message(node, message).with_clocks(decision.arrived_at)
         }
-        _ => decision.record.subject(found.view, start_of_run),
+        _ => decision.record.subject(found.view, SimTime(0)),
     };
     found.violation_about(subject, description);
 }

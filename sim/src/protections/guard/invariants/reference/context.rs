@@ -38,8 +38,7 @@ impl Context<'_> {
             None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
             None => return stored_state_subject(self.view, self.node),
         };
-        let since_start_of_run = SimTime(0);
-        record.subject(self.view, since_start_of_run)
+        record.subject(self.view, SimTime(0))
     }
 
     /// The subject of a mismatch in this step of a call to the guard.
