@@ -17,7 +17,6 @@ use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
 use crate::metrics::Instrument;
 use crate::outcome::{Outcome, Violation};
-use crate::sorted::{SortedMap, SortedSet};
 use crate::units::ActionId;
 use std::any::Any;
 use std::mem::take;

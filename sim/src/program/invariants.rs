@@ -10,9 +10,7 @@ use super::transport::arrivals::RefusedCopy;
 use crate::cases::CaseCounts;
 use crate::invariants::findings::Findings;
 use crate::invariants::{Effect, EffectCause, Explanation, InvariantKind, View};
-use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
-use crate::sorted::SortedMap;
 use std::any::{Any, TypeId};
 
 /// An invariant of a program. Wrap it with [`judged`] and return it from [`Program::invariants`].

@@ -57,8 +57,10 @@ pub mod prelude {
     pub use crate::figures::{Cell, Figure, Shape, add_row};
     pub use crate::invariants::{About, Deviation, Invariant, Point};
     pub use crate::ledger::event::Event;
+    pub(crate) use crate::ledger::mask::{EventMask, event_kinds};
     pub(crate) use crate::ledger::subject::ViolationSubject;
     pub use crate::plan::{Entry, Plan, Section};
+    pub(crate) use crate::sorted::{SortedMap, SortedSet};
     pub use crate::units::{Life, MessageId, NodeId, SimTime};
     pub use futures_util::future::BoxFuture;
     pub use groundhog_engine::bugs::Bug;

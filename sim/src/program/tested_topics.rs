@@ -12,7 +12,6 @@ use crate::invariants::{EffectCause, View};
 use crate::ledger::paged_map::PagedMap;
 use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
-use crate::sorted::SortedMap;
 use crate::units::REPLAYED;
 use crate::untested::{LONG_RUN_MESSAGES, Tested, Topic};
 

@@ -19,7 +19,6 @@ use crate::invariants::of_world::READY;
 use crate::ledger::observer::Line;
 use crate::program::prelude::*;
 use crate::program::{Accepted, Delivers};
-use crate::sorted::SortedMap;
 use crate::words::time;
 use std::sync::Arc;
 

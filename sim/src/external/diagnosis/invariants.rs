@@ -3,7 +3,6 @@
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::settings::is_traced;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 use crate::world::liveness::{has_read_corruption, stored_state_subject};
 
 /// What a run without strace leaves untested.

@@ -28,7 +28,6 @@ use crate::program::drills::StallManner;
 use crate::program::prelude::*;
 use crate::program::service_events::Finding;
 use crate::run::{RunOptions, run};
-use crate::sorted::SortedMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Collects the evidence for the first violation of each invariant from the lines of a run.

@@ -11,7 +11,7 @@ use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
 use crate::program::attacks::holds::HELD;
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding, Response};
-use crate::sorted::{SharedSort, SortedMap, SortedSet};
+use crate::sorted::SharedSort;
 use crate::units::FaultId;
 use serde_json::Value;
 use std::sync::Arc;

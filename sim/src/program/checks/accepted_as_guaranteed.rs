@@ -13,7 +13,6 @@ use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding};
-use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 pub(crate) const REFUSES_AFTER_DISK_ERROR: Deviation = Deviation {

@@ -7,7 +7,6 @@ use crate::ledger::paged_map::PagedMap;
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Restarts, Scope};
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 use crate::words::time;
 use std::any::Any;
 

@@ -4,11 +4,9 @@
 use super::forgery_log::{FORGERY_HINT, ForgeryLog};
 use crate::figures::LimitUse;
 use crate::invariants::of_world::DELIVERS;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::drills::ProbeResult;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 use crate::words::time;
 use crate::world::liveness::{RefusalReport, stored_state_subject};
 use std::any::Any;

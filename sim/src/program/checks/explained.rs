@@ -4,7 +4,6 @@
 //! be unresolved when the run ends.
 
 use crate::invariants::Explanation;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;

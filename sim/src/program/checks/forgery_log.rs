@@ -3,7 +3,6 @@
 
 use crate::program::attacks::forgeries::{Forgery, ForgeryStage, describe_number};
 use crate::program::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 
 /// Replaces the advice to declare a refusal as expected, which would hide a forgery that blocks genuine
 /// packets.

@@ -7,7 +7,7 @@ use super::accepted::Refusal;
 use super::server_requests::RequestFacts;
 use crate::program::RecordedPacket;
 use crate::program::prelude::*;
-use crate::sorted::{SharedSort, SortedMap};
+use crate::sorted::SharedSort;
 use std::any::Any;
 use std::cell::RefCell;
 

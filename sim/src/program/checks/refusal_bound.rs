@@ -12,7 +12,6 @@ use crate::program::drills;
 use crate::program::event::{EventContext, RETRY_REQUESTED};
 use crate::program::guarantee::Guarantee;
 use crate::program::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 use crate::units::ActionId;
 use crate::words::{count, counted};
 use crate::world::network::REPLAYED;

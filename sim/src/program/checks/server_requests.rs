@@ -6,7 +6,6 @@
 
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// An observation about the requests of a replica.

@@ -8,7 +8,6 @@ use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::plan::keys::guard::GUARD;
 use crate::program::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::RecordName;
 use groundhog_engine::host::observe::BatchNumber;
 use groundhog_engine::identity::Did;

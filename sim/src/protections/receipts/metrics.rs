@@ -14,7 +14,6 @@ use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{DEVICE_BACKLOG, Gauge, Instrument, LostAnswer, Metrics, row_of_maxima};
 use crate::program::prelude::*;
 use crate::protection::{Driver, Limit, Tokens, Usage};
-use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::internal::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
 use rustc_hash::FxHashMap;

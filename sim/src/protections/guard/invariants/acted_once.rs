@@ -13,7 +13,6 @@ use super::history::{Acceptance, Decision, History};
 use super::shared_history::SharedHistory;
 use crate::accounts::Account;
 use crate::invariants::Effect;
-use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 
 /// Checks that no message is acted on twice, and counts the coverage points.

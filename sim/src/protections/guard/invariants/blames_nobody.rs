@@ -1,6 +1,5 @@
 //! Checks `guard/blames-nobody`: a node penalises a peer only for an envelope that was really forged.
 
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::tampering::Tampering;

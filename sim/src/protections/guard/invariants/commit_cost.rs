@@ -5,12 +5,10 @@
 
 use super::{coverage, journal_layout};
 use crate::invariants::InvariantKind;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
-use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::internal::guard::events::GuardEvent;
 use groundhog_engine::internal::host::observe::CommitEvent;

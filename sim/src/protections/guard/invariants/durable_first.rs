@@ -7,12 +7,10 @@
 use super::records::{GuardRecord, PeerRecordNames, peer_record_names};
 use crate::accounts::Account;
 use crate::invariants::{Effect, EffectKind, FileId, FileVersion, RecordImage, View};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::guard::{Config, Observed};
-use crate::sorted::SortedSet;
 use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::units::WallMs;

@@ -6,7 +6,6 @@ use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::format::storage_keys;
 use crate::protections::guard::limits::GuardLimits;
-use crate::sorted::{SortedMap, SortedSet};
 use crate::world::liveness::space::{Layout, StoreFacts};
 use groundhog_engine::RecordName;
 use groundhog_engine::guard::regime::Regime;

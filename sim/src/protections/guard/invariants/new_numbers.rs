@@ -2,7 +2,6 @@
 //! restart is tolerated if a fault lost the version of the lease that covered the sequence.
 
 use super::records::GuardRecord;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::guard::format::CURRENT_VERSION;

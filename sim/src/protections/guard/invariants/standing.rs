@@ -4,10 +4,8 @@
 //! rate. The model therefore measures scores in time: one point is one hour of recovery.
 
 use crate::invariants::InvariantKind;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Step;
-use crate::sorted::SortedMap;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::identity::Did;
 use groundhog_engine::internal::guard::events::GuardEvent;

@@ -9,7 +9,6 @@ use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
 use super::shared_history::SharedHistory;
 use crate::accounts::Account;
-use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Call;
 use crate::protections::guard::excuse::RefusalKind::{self, *};

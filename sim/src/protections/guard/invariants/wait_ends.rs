@@ -7,9 +7,7 @@
 use super::history::{Decision, History};
 use super::shared_history::SharedHistory;
 use crate::accounts::Account;
-use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 
 /// A receiver and a sender, in that order.
 type Pair = (NodeId, Account);

@@ -1,10 +1,8 @@
 //! Checks `receipts/given-up-counted`: a receiver counts the messages that it abandons.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::calls::FailureCounts;
-use crate::sorted::SortedMap;
 use groundhog_engine::internal::receipts::events::ReceiptEvent;
 use std::any::Any;
 

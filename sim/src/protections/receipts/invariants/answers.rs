@@ -2,10 +2,8 @@
 
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 use crate::words::counted;
 
 /// Checks that each accepted copy gets one receipt, before its handler starts.

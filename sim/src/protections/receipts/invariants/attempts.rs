@@ -5,11 +5,9 @@
 //! has cleared that.
 
 use super::steps::{ReceiverStep, Step, receiver_step};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
-use crate::sorted::{SortedMap, SortedSet};
 use crate::words::counted;
 
 /// The coverage point for a duplicate that is acknowledged again.

@@ -1,7 +1,6 @@
 //! Checks `receipts/first-contact`. On first contact, two devices have not been introduced yet, so the sender
 //! cannot prove its identity. The receiver must not drop its message for that reason.
 
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 

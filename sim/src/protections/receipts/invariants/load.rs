@@ -10,11 +10,9 @@
 use super::steps::{ReceiverStep, Step, receiver_step};
 use super::{SECOND_NS, Timing, note};
 use crate::invariants::ClockSpan;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
-use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FrameNumber, REPLAYED};
 use rustc_hash::FxHashMap;
 

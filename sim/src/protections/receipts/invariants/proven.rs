@@ -3,7 +3,6 @@
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use rustc_hash::FxHashMap;

@@ -4,10 +4,8 @@
 
 use super::deadlines::{MAX_JITTER, RETRY_DELAYS, is_early, is_overdue};
 use super::{Timing, note};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 
 /// A `copy` number and its message.
 type AttemptKey = (u32, MessageId);

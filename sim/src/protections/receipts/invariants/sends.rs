@@ -2,11 +2,9 @@
 
 use super::deadlines::is_overdue;
 use super::{Timing, note};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::SendBegan;
-use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// The coverage point for a node that recovers from a full wait table.

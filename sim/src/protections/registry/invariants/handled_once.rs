@@ -5,7 +5,6 @@
 
 use super::coverage::count_coverage;
 use super::history::{Decision, IdState, SharedHistory};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 
 /// Checks that no message is handled twice, and counts the coverage points.

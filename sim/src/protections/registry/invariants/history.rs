@@ -9,7 +9,6 @@ use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::Observed::{self, Answered, Checked};
-use crate::sorted::{SortedMap, SortedSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A registry's decision to handle or refuse a message, with the history needed to check it.

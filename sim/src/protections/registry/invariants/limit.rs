@@ -5,10 +5,8 @@
 
 use super::history::{Decision, SharedHistory};
 use crate::accounts::Account;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
-use crate::sorted::SortedMap;
 use crate::words::counted;
 
 /// For each message, whether it was handled (`true`) or only refused as `full` (`false`).

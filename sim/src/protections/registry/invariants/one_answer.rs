@@ -3,11 +3,9 @@
 //!
 //! The server decides at once whether to handle or refuse a submission, and answers later.
 
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
-use crate::sorted::SortedMap;
 
 /// Checks that each submission gets exactly one answer.
 #[derive(Debug, Default)]

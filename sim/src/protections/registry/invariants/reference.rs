@@ -11,12 +11,10 @@ mod model;
 mod tests;
 
 use crate::invariants::InvariantKind;
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::RANDOM_CALLS;
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Call, RegistryId};
-use crate::sorted::SortedMap;
 use groundhog_engine::internal::registry::events::RegistryEvent;
 use groundhog_engine::registry as engine;
 use model::RegistryModel;

@@ -2,7 +2,6 @@
 //! refusal.
 
 use super::history::{Decision, SharedHistory};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::registry::RefusalKind::{self, *};
 

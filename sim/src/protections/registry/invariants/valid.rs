@@ -1,7 +1,6 @@
 //! Checks `registry/valid`, by the server's wall clock at the time that the handler starts.
 
 use super::history::{Decision, SharedHistory};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 
 /// Checks that only authentic messages with a valid lifetime are handled.

@@ -15,7 +15,6 @@ pub(super) use decision::{Acceptance, Decision};
 use super::records::{GuardRecord, PeerRecordNames, peer_record_names};
 use crate::accounts::account;
 use crate::invariants::{RecordImage, View};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::ledger::paged_map::PagedMap;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::event::EventContext;

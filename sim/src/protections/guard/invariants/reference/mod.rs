@@ -22,7 +22,6 @@ mod tables;
 use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
 use crate::accounts::Account;
 use crate::invariants::{EffectKind, InvariantKind};
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::plan::DiskOperation;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;

@@ -12,12 +12,10 @@ mod sending;
 #[cfg(test)]
 mod tests;
 
-use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{FailureCounts, Instance, ObservedCall};
 use crate::protections::receipts::edge_calls::CheckedCase;
-use crate::sorted::SortedMap;
 use device::DeviceModel;
 use std::any::Any;
 use std::sync::Arc;
