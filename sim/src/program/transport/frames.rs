@@ -99,9 +99,9 @@ pub(in crate::program) fn send_control_message(
         }
         return;
     }
-    let count = world.protection_state_mut::<Transport>().control_counts.entry((from, to)).or_default();
-    let number = *count;
-    *count += 1;
+    let route = world.protection_state_mut::<Transport>().routes.entry((from, to)).or_default();
+    let number = route.control_messages_sent;
+    route.control_messages_sent += 1;
     let header = FrameHeader { from, to, message: None, copy: 0, number, salt: CONTROL_SALT };
     let metadata: FrameMetadata = match answer {
         Some(answer) => Arc::new(answer),

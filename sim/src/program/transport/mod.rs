@@ -70,10 +70,8 @@ pub(super) struct Transport {
     recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
     /// Disk snapshots that have not been restored yet.
     snapshots: SortedMap<ActionId, Box<Disk>>,
-    /// The packet counters, by sender and receiver.
+    /// The counters of each route, by sender and receiver.
     routes: SortedMap<(NodeId, NodeId), RouteCounters>,
-    /// The number of control messages sent, by sender and receiver.
-    control_counts: SortedMap<(NodeId, NodeId), u64>,
     /// The account of each node. This is a cache, because deriving a key is slow.
     pub accounts: SortedMap<NodeId, Did>,
     pub extra_accounts: ExtraAccounts,
@@ -109,6 +107,7 @@ pub(super) struct Transport {
 #[derive(Default)]
 struct RouteCounters {
     packets_sent: u64,
+    control_messages_sent: u64,
     arrivals: arrivals::Arrivals,
 }
 
@@ -137,7 +136,6 @@ impl Transport {
             accepted_as_copy: SortedSet::new(),
             snapshots: SortedMap::new(),
             routes: SortedMap::new(),
-            control_counts: SortedMap::new(),
             accounts: SortedMap::new(),
             extra_accounts: ExtraAccounts::of(plan),
             server: PlanFields::of(plan).server,

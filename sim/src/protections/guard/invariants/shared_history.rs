@@ -22,7 +22,6 @@ struct SharedState {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedHistory {
     pub config: Config,
-    has_processor_model: bool,
     /// The number of events that this handle has been given.
     events_read: u64,
     shared: Arc<Mutex<SharedState>>,
@@ -31,15 +30,14 @@ pub(super) struct SharedHistory {
 impl SharedHistory {
     pub fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.has_processor_model = plan.processor_model() != Default::default();
         *self.shared.lock().expect(NEVER_POISONED) =
             SharedState { history: History::new(plan), ..SharedState::default() };
     }
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
     pub fn event(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
-        // Successful disk operations are frequent, and affect the history only through their processor time.
-        if matches!(event, Event::DiskAnswered { error: None, .. }) && !self.has_processor_model {
+        // Successful disk operations are frequent, and do not affect the history.
+        if matches!(event, Event::DiskAnswered { error: None, .. }) {
             return None;
         }
         self.events_read += 1;
