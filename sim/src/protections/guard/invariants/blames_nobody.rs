@@ -4,7 +4,6 @@ use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use crate::protections::guard::tampering::Tampering;
 
-/// Checks that a peer is penalised only for a forged envelope.
 #[derive(Debug, Default)]
 pub(super) struct BlamesNobody {
     config: Config,

@@ -9,7 +9,6 @@ use std::any::Any;
 /// The coverage point for a deferred message whose handler is called again.
 pub(super) const HELD_AND_HANDLED: &str = "receipts/held-and-handled";
 
-/// Checks that each node's counter includes every message that it has abandoned.
 #[derive(Debug, Default)]
 pub struct AbandonedCounted {
     /// The number of messages that each node has abandoned in its current boot.

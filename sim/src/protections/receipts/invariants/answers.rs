@@ -6,7 +6,6 @@ use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::words::counted;
 
-/// Checks that each accepted copy gets one receipt, before its handler starts.
 #[derive(Debug, Default)]
 pub struct AnsweredFirst {
     timing: Timing,

@@ -16,7 +16,6 @@ pub(super) const COPY_ANSWERED: &str = "receipts/copy-answered-again";
 /// The number of an attempt, counted from 0, and its message.
 type AttemptKey = (u32, MessageId);
 
-/// Checks that each attempt is handled once while it is in the seen table.
 #[derive(Debug, Default)]
 pub struct EachAttemptOnce {
     /// The size of the seen table.

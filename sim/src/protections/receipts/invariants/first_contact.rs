@@ -4,7 +4,6 @@
 use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 
-/// Checks that a sender need not authenticate on first contact.
 #[derive(Debug)]
 pub struct FirstContact;
 

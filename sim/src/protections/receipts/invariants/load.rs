@@ -19,7 +19,6 @@ use rustc_hash::FxHashMap;
 /// The coverage point for a large backlog that has drained.
 pub(super) const LOAD_FELL: &str = "receipts/load-fell";
 
-/// Checks that handler backlogs shrink after all faults have ended.
 #[derive(Debug, Default)]
 pub struct LoadFalls {
     timing: Timing,

@@ -13,7 +13,6 @@ pub(super) const SLOW_AND_ACKNOWLEDGED: &str = "receipts/slow-and-acknowledged";
 /// A `copy` number and its message.
 type AttemptKey = (u32, MessageId);
 
-/// Checks that an attempt is reported as acknowledged only if it arrived, and within its window.
 #[derive(Debug, Default)]
 pub struct Proven {
     timing: Timing,

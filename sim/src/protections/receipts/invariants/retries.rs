@@ -10,7 +10,6 @@ use crate::program::prelude::*;
 /// A `copy` number and its message.
 type AttemptKey = (u32, MessageId);
 
-/// Checks that unacknowledged messages are retried on time and with jitter.
 #[derive(Debug, Default)]
 pub struct Retries {
     timing: Timing,

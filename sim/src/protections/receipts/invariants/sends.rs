@@ -14,7 +14,6 @@ pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
 const SEND_RESULTS: [&str; 6] =
     [note::ACKNOWLEDGED, note::TIMED_OUT, note::SENT, note::WAITS_FULL, note::NOT_SENT, note::CANCELLED];
 
-/// Checks that each send completes, and is refused only if the wait table is full.
 #[derive(Debug, Default)]
 pub struct SendsEnd {
     timing: Timing,

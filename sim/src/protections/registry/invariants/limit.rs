@@ -19,7 +19,6 @@ struct Totals {
     only_refused: u64,
 }
 
-/// Checks that a registry never exceeds its limit.
 #[derive(Debug, Default)]
 pub(super) struct Limit {
     history: SharedHistory,

@@ -7,7 +7,6 @@ use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
 
-/// Checks that each submission gets exactly one answer.
 #[derive(Debug, Default)]
 pub(super) struct OneAnswer {
     /// By server and message, the decision time of each submission that has no answer yet. No list is empty.

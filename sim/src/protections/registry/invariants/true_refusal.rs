@@ -5,7 +5,6 @@ use super::history::{Decision, SharedHistory};
 use crate::program::prelude::*;
 use crate::protections::registry::RefusalKind::{self, *};
 
-/// Checks that the reason for each refusal is true.
 #[derive(Debug, Default)]
 pub(super) struct TrueRefusal {
     pub history: SharedHistory,

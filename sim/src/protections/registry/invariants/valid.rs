@@ -3,7 +3,6 @@
 use super::history::{Decision, SharedHistory};
 use crate::program::prelude::*;
 
-/// Checks that only authentic messages with a valid lifetime are handled.
 #[derive(Debug, Default)]
 pub(super) struct Valid {
     pub history: SharedHistory,
