@@ -106,13 +106,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         .chain([DELIVERS, RESOURCES, READY, REST, RESTART])
         .collect(),
     deviations: invariants::deviations::DEVIATIONS.to_vec(),
-    coverage: [
-        coverage::COVERAGE_POINTS,
-        coverage::combined::POINTS,
-        coverage::limits::POINTS,
-        coverage::retries::POINTS,
-    ]
-    .concat(),
+    coverage: coverage::COVERAGE_POINTS.to_vec(),
 });
 
 /// An action with its content parsed as an [`Act`].

@@ -33,10 +33,6 @@ pub trait Monitor: Send {
     fn figures(&mut self, _: &Now<'_>) -> Vec<(&'static str, Figure)> {
         Vec::new()
     }
-    /// The counts of any coverage points that it tracks itself instead of through [`Found::reached`], by id.
-    fn coverage(&self) -> Vec<(&'static str, u64)> {
-        Vec::new()
-    }
 }
 
 /// Implements [`Monitor::reads`] from a list of event variants, grouped by their enum:
@@ -152,11 +148,6 @@ impl Found {
     #[inline]
     pub(crate) fn reached_if(&mut self, condition: bool, point: CoveragePoint) {
         self.reached[point as usize] += u64::from(condition);
-    }
-
-    /// Counts a coverage point that is not a [`CoveragePoint`].
-    pub(crate) fn reached_id(&mut self, id: &'static str) {
-        self.core.reach(id);
     }
 
     /// How often each [`CoveragePoint`] was reached; those never reached are absent.

@@ -135,7 +135,7 @@ impl Checker for MonitorChecker {
                 });
             }
             AuditResult::Reached { invariant, point } if invariant == self.findings.core.invariant => {
-                self.findings.reached_id(point);
+                self.findings.reached(point);
             }
             AuditResult::Compared { invariant, count } if invariant == self.findings.core.invariant => {
                 self.findings.core.cases.checked += count;
@@ -154,7 +154,7 @@ impl Checker for MonitorChecker {
 
     fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
         let mut findings = self.findings.core.clone();
-        findings.coverage.extend(self.findings.coverage().chain(self.monitor.coverage()));
+        findings.coverage.extend(self.findings.coverage());
         // Built-in invariants all count their cases, so a count of zero is meaningful for them.
         let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == findings.invariant);
         let counts_cases = is_built_in || findings.cases != CaseCounts::default();

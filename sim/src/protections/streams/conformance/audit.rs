@@ -5,6 +5,7 @@
 //! until the checkers take it.
 
 use crate::invariants::{InvariantKind, InvariantSelection};
+use crate::protections::streams::coverage::CoveragePoint;
 use crate::protections::streams::invariants::audited;
 use crate::units::NodeId;
 use crate::words::plain;
@@ -75,7 +76,7 @@ pub enum AuditResult {
     /// The number of comparisons in the whole run.
     Compared { invariant: &'static str, count: u64 },
     /// A reference model has reached a coverage point.
-    Reached { invariant: &'static str, point: &'static str },
+    Reached { invariant: &'static str, point: CoveragePoint },
 }
 
 /// The comparisons of one run.
@@ -227,7 +228,7 @@ impl Auditor {
     }
 
     /// Counts a coverage point.
-    pub fn reached(&self, point: &'static str) {
+    pub fn reached(&self, point: CoveragePoint) {
         self.queue(AuditResult::Reached { invariant: self.tally().invariant, point });
     }
 

@@ -5,7 +5,7 @@
 //! lane has priority for [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
 
 use super::Auditor;
-use crate::protections::streams::coverage::limits;
+use crate::protections::streams::coverage::CoveragePoint;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::{LanesConfig, Outbound, Outgoing, TransferId};
 use smallvec::SmallVec;
@@ -131,7 +131,7 @@ impl<T> CheckedOutbound<T> {
             self.control_streak = self.control_streak.saturating_add(1);
         } else {
             if self.lanes[Class::Control.index()].may_send(self.window) {
-                self.auditor.reached(limits::CONTROL_BURST);
+                self.auditor.reached(CoveragePoint::ControlBurst);
             }
             self.control_streak = 0;
             for other in OTHER_CLASSES {

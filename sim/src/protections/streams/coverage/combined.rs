@@ -8,7 +8,6 @@
 //! The monitor tracks which conditions hold at each node. At each honest arrival, crash or refusal of mail,
 //! it counts every point whose conditions all hold.
 
-use crate::invariants;
 use crate::plan::FaultKind;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
@@ -38,39 +37,26 @@ const MIN_SKEW_MS: u64 = 100;
 /// How long after an arrival its traffic, skew or flood counts as ongoing.
 const RECENT_NS: u64 = 100_000_000;
 
-/// Declares the points. Each entry is `id = required conditions, description;`.
-macro_rules! points {
-    ($($id:literal = $conditions:expr, $description:literal;)*) => {
-        pub(in crate::protections::streams) const POINTS: &[invariants::Point] = &[
-            $(invariants::Point { id: $id, says: $description, scenarios: &["all-faults"], per_thousand_seeds: 500 },)*
-        ];
-
-        /// What each of [`POINTS`] requires.
-        const REQUIRED: [Conditions; POINTS.len()] = [$($conditions,)*];
-    };
-}
-
-points! {
-    "combined/skew" = SKEW, "A node received honest traffic from a sender whose clock differed from its own by 100 ms or more.";
-    "combined/lanes" = LANES, "A node received honest traffic while a stalled handler or channel held up other messages for it.";
-    "combined/crash" = CRASH, "A node crashed during a batch while it was receiving honest traffic.";
-    "combined/flood" = FLOOD, "A node received honest traffic during an origin flood.";
-    "combined/custody" = CUSTODY, "A node received honest traffic during a custody stall.";
-    "combined/skew-and-lanes" = SKEW | LANES, "Honest traffic met clock skew and a stalled channel or handler at one node.";
-    "combined/skew-and-crash" = SKEW | CRASH, "Honest traffic met clock skew and a mid-batch crash at one node.";
-    "combined/skew-and-flood" = SKEW | FLOOD, "Honest traffic met clock skew and an origin flood at one node.";
-    "combined/skew-and-custody" = SKEW | CUSTODY, "Honest traffic met clock skew and a custody stall at one node.";
-    "combined/lanes-and-crash" = LANES | CRASH, "Honest traffic met a stalled channel or handler and a mid-batch crash at one node.";
-    "combined/lanes-and-flood" = LANES | FLOOD, "Honest traffic met a stalled channel or handler and an origin flood at one node.";
-    "combined/lanes-and-custody" = LANES | CUSTODY, "Honest traffic met a stalled channel or handler and a custody stall at one node.";
-    "combined/crash-and-flood" = CRASH | FLOOD, "Honest traffic met a mid-batch crash and an origin flood at one node.";
-    "combined/crash-and-custody" = CRASH | CUSTODY, "Honest traffic met a mid-batch crash and a custody stall at one node.";
-    "combined/flood-and-custody" = FLOOD | CUSTODY, "Honest traffic met an origin flood and a custody stall at one node.";
-    "combined/mail-refused" = REFUSAL | SKEW | LANES | FLOOD,
-        "Full custody refused mail while honest traffic met clock skew, a stalled channel or handler and an origin flood at that node.";
-    "combined/all-five" = SKEW | LANES | CRASH | FLOOD | CUSTODY,
-        "A node crashed during a batch while honest traffic met clock skew, a stalled channel or handler, an origin flood and a custody stall there.";
-}
+/// The conditions that each point requires.
+const REQUIRED: &[(Point, Conditions)] = &[
+    (Point::CombinedSkew, SKEW),
+    (Point::CombinedLanes, LANES),
+    (Point::CombinedCrash, CRASH),
+    (Point::CombinedFlood, FLOOD),
+    (Point::CombinedCustody, CUSTODY),
+    (Point::CombinedSkewAndLanes, SKEW | LANES),
+    (Point::CombinedSkewAndCrash, SKEW | CRASH),
+    (Point::CombinedSkewAndFlood, SKEW | FLOOD),
+    (Point::CombinedSkewAndCustody, SKEW | CUSTODY),
+    (Point::CombinedLanesAndCrash, LANES | CRASH),
+    (Point::CombinedLanesAndFlood, LANES | FLOOD),
+    (Point::CombinedLanesAndCustody, LANES | CUSTODY),
+    (Point::CombinedCrashAndFlood, CRASH | FLOOD),
+    (Point::CombinedCrashAndCustody, CRASH | CUSTODY),
+    (Point::CombinedFloodAndCustody, FLOOD | CUSTODY),
+    (Point::CombinedMailRefused, REFUSAL | SKEW | LANES | FLOOD),
+    (Point::CombinedAllFive, SKEW | LANES | CRASH | FLOOD | CUSTODY),
+];
 
 /// The conditions at one node. The times are those of the latest arrivals in its current incarnation.
 #[derive(Default)]
@@ -83,18 +69,16 @@ struct NodeConditions {
     blocking_stalls: SortedSet<FaultId>,
 }
 
-/// Counts the points in `POINTS`.
+/// Counts the points in [`REQUIRED`].
 #[derive(Default)]
 pub struct Combined {
     nodes: PerNode<NodeConditions>,
-    /// How often each of [`POINTS`] was reached.
-    reached: [u64; POINTS.len()],
 }
 
 impl Combined {
     /// Counts the points whose conditions hold at `node`. `event_conditions` are those that hold only for the
     /// current event: a crash or a refusal.
-    fn count(&mut self, node: NodeId, event_conditions: Conditions, now: &Now<'_>) {
+    fn count(&mut self, node: NodeId, event_conditions: Conditions, now: &Now<'_>, found: &mut Found) {
         let state = self.nodes.at(node);
         let is_recent = |arrival: Option<SimTime>| arrival.is_some_and(|time| now.at.0 - time.0 <= RECENT_NS);
         if !is_recent(state.last_honest_arrival) {
@@ -111,11 +95,11 @@ impl Combined {
                 met |= condition;
             }
         }
-        for (reached, required) in self.reached.iter_mut().zip(REQUIRED) {
+        for &(point, required) in REQUIRED {
             let is_met = met & required == required;
             // A crash or a refusal counts only for the points that require it.
             let is_about_event = required & event_conditions == event_conditions;
-            *reached += u64::from(is_met && is_about_event);
+            found.reached_if(is_met && is_about_event, point);
         }
     }
 
@@ -127,6 +111,7 @@ impl Combined {
         origin: Option<NodeId>,
         is_honest: bool,
         now: &Now<'_>,
+        found: &mut Found,
     ) {
         let state = self.nodes.at(node);
         let Some(origin) = origin else {
@@ -139,7 +124,7 @@ impl Combined {
             if origin_wall.is_some_and(|origin_wall| origin_wall.0.abs_diff(wall.0) >= MIN_SKEW_MS) {
                 state.last_skewed_arrival = Some(now.at);
             }
-            self.count(node, NO_CONDITIONS, now);
+            self.count(node, NO_CONDITIONS, now, found);
         }
     }
 
@@ -162,18 +147,18 @@ impl Monitor for Combined {
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
             Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
                 // Honest traffic is a message of the workload that is neither an attacker's replay nor mail.
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
                 let origin = now.names.node(&transaction.stream.origin);
-                self.note_arrival(node, wall, origin, is_honest, now);
+                self.note_arrival(node, wall, origin, is_honest, now, found);
             }
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 if answer == Answer::Refused(CUSTODY_FULL) {
                     self.nodes.at(node).is_custody_stalled = true;
-                    self.count(node, REFUSAL, now);
+                    self.count(node, REFUSAL, now, found);
                 } else if answer.admits() {
                     self.nodes.at(node).is_custody_stalled = false;
                 }
@@ -193,7 +178,7 @@ impl Monitor for Combined {
             Event::World(World::Died { node, .. }) => {
                 let has_batch_in_progress = now.batches.phases(node).next().is_some();
                 if has_batch_in_progress {
-                    self.count(node, CRASH, now);
+                    self.count(node, CRASH, now, found);
                 }
                 // Custody is durable, so its stall survives the crash. The other conditions are reset.
                 let state = self.nodes.at(node);
@@ -204,9 +189,5 @@ impl Monitor for Combined {
             }
             _ => {}
         }
-    }
-
-    fn coverage(&self) -> Vec<(&'static str, u64)> {
-        POINTS.iter().map(|point| point.id).zip(self.reached).filter(|(_, count)| *count > 0).collect()
     }
 }

@@ -6,10 +6,9 @@
 //!
 //! `Point` here is a point's description and target. In the submodules it is an alias of `CoveragePoint`.
 
-pub(super) mod combined;
-pub(super) mod limits;
+mod combined;
 mod restarts;
-pub(super) mod retries;
+mod retries;
 mod single_events;
 mod slots;
 mod stalls;
@@ -249,6 +248,45 @@ coverage! {
         "Two running copies of a node signed the same sequence number.";
     CustodyReset = "custody/stall-ended-by-reset", ["custody-stall-reset"], 900 (swarm 120),
         "Mail was admitted again after the store had been removed while custody was full.";
+    CombinedSkew = "combined/skew", ["all-faults"], 500, "A node received honest traffic from a sender whose clock differed from its own by 100 ms or more.";
+    CombinedLanes = "combined/lanes", ["all-faults"], 500, "A node received honest traffic while a stalled handler or channel held up other messages for it.";
+    CombinedCrash = "combined/crash", ["all-faults"], 500, "A node crashed during a batch while it was receiving honest traffic.";
+    CombinedFlood = "combined/flood", ["all-faults"], 500, "A node received honest traffic during an origin flood.";
+    CombinedCustody = "combined/custody", ["all-faults"], 500, "A node received honest traffic during a custody stall.";
+    CombinedSkewAndLanes = "combined/skew-and-lanes", ["all-faults"], 500, "Honest traffic met clock skew and a stalled channel or handler at one node.";
+    CombinedSkewAndCrash = "combined/skew-and-crash", ["all-faults"], 500, "Honest traffic met clock skew and a mid-batch crash at one node.";
+    CombinedSkewAndFlood = "combined/skew-and-flood", ["all-faults"], 500, "Honest traffic met clock skew and an origin flood at one node.";
+    CombinedSkewAndCustody = "combined/skew-and-custody", ["all-faults"], 500, "Honest traffic met clock skew and a custody stall at one node.";
+    CombinedLanesAndCrash = "combined/lanes-and-crash", ["all-faults"], 500, "Honest traffic met a stalled channel or handler and a mid-batch crash at one node.";
+    CombinedLanesAndFlood = "combined/lanes-and-flood", ["all-faults"], 500, "Honest traffic met a stalled channel or handler and an origin flood at one node.";
+    CombinedLanesAndCustody = "combined/lanes-and-custody", ["all-faults"], 500, "Honest traffic met a stalled channel or handler and a custody stall at one node.";
+    CombinedCrashAndFlood = "combined/crash-and-flood", ["all-faults"], 500, "Honest traffic met a mid-batch crash and an origin flood at one node.";
+    CombinedCrashAndCustody = "combined/crash-and-custody", ["all-faults"], 500, "Honest traffic met a mid-batch crash and a custody stall at one node.";
+    CombinedFloodAndCustody = "combined/flood-and-custody", ["all-faults"], 500, "Honest traffic met an origin flood and a custody stall at one node.";
+    CombinedMailRefused = "combined/mail-refused", ["all-faults"], 500, "Full custody refused mail while honest traffic met clock skew, a stalled channel or handler and an origin flood at that node.";
+    CombinedAllFive = "combined/all-five", ["all-faults"], 500, "A node crashed during a batch while honest traffic met clock skew, a stalled channel or handler, an origin flood and a custody stall there.";
+    // The code for what exceeds a limit of the engine runs only if a scenario reaches that limit, or attacks
+    // bounded state while it exists. The invariant that models a limit counts its point.
+    RetirementsAtLimit = "limit/retirements", ["spent-backlog"], 1_000, "An admission retired as many streams as it may, and more were spent.";
+    SpentFillPool = "limit/retirements-at-full-pool", ["spent-backlog"], 10, "A new stream had room although spent streams, which its admission could not all retire, filled the pool.";
+    SpentFillClaim = "limit/retirements-at-full-claim", ["spent-backlog"], 10, "A new stream had room although spent streams, which its admission could not all retire, filled its slot's share.";
+    FilesOfBatch = "limit/files-of-batch", ["spent-backlog"], 1_000, "A batch wrote more records than a store writes at once.";
+    FilesOfOpen = "limit/files-of-open", ["spent-backlog"], 300, "An open restored more records than a store reads at once.";
+    CallsOfBatch = "limit/calls-of-batch", ["full-batch"], 1_000, "A call was refused because the next batch was full.";
+    ControlBurst = "limit/control-burst", ["hostile-peers"], 300, "A control frame waited for another lane, because four had been sent in a row.";
+    CopyOfMail = "limit/copy-of-mail-in-custody", ["custody-churn"], 500, "A copy of a mail arrived over a connection while the mail was in custody.";
+    OpenBeyondBudget = "limit/open-beyond-budget", ["tight-budget"], 200, "A node restarted while its store exceeded its budget.";
+    RetryQuota = "retry/quota", ["quota-burst"], 50, "A message arrived again after the quota had refused it.";
+    RetryFailedBatch = "retry/failed-batch", ["quota-burst"], 50, "A message arrived again after its batch had failed.";
+    RetryFullTable = "retry/full-table", ["chunked-transfers"], 50, "A message arrived again after it had found no room for its stream.";
+    RetryLongQuota = "retry/long-quota", ["chunked-transfers"], 50, "A long message arrived again after the quota had refused it.";
+    RetryLongFailedBatch = "retry/long-failed-batch", ["chunked-transfers"], 50, "A long message arrived again after its batch had failed.";
+    RetryLongFullTable = "retry/long-full-table", ["chunked-transfers"], 50, "A long message arrived again after it had found no room for its stream.";
+    RetryLongFullReassembly = "retry/long-full-reassembly", ["chunked-transfers"], 50, "A long message arrived after reassembly had had no room for one of its chunks.";
+    RetryMailQuota = "retry/mail-quota", ["late-mail"], 50, "A mail was fetched again after the quota had refused it.";
+    RetryMailFailedBatch = "retry/mail-failed-batch", ["tight-custody"], 50, "A mail was fetched again after its batch had failed.";
+    RetryMailFullTable = "retry/mail-full-table", ["tight-custody"], 50, "A mail was fetched again after it had found no room for its stream.";
+    RetryMailFullCustody = "retry/mail-full-custody", ["tight-custody"], 50, "A mail was fetched again after full custody had refused it.";
 }
 
 impl CoveragePoint {

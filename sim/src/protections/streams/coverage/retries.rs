@@ -1,6 +1,5 @@
 //! Coverage points for retries: the same transaction reaches admission again after a temporary refusal.
 
-use crate::invariants;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::refusals::CAPACITY;
@@ -23,38 +22,26 @@ enum Form {
     Mail,
 }
 
-/// Declares the points. Each entry is `id = cause form, scenario, description;`.
-macro_rules! points {
-    ($($id:literal = $cause:ident $form:ident, $scenario:literal, $description:literal;)*) => {
-        pub(in crate::protections::streams) const POINTS: &[invariants::Point] = &[
-            $(invariants::Point { id: $id, says: $description, scenarios: &[$scenario], per_thousand_seeds: 50 },)*
-        ];
+/// The refusal and the form of message that each point requires.
+const REQUIRED: &[(Point, (Cause, Form))] = &[
+    (Point::RetryQuota, (Cause::Quota, Form::Short)),
+    (Point::RetryFailedBatch, (Cause::FailedBatch, Form::Short)),
+    (Point::RetryFullTable, (Cause::FullTable, Form::Short)),
+    (Point::RetryLongQuota, (Cause::Quota, Form::Long)),
+    (Point::RetryLongFailedBatch, (Cause::FailedBatch, Form::Long)),
+    (Point::RetryLongFullTable, (Cause::FullTable, Form::Long)),
+    (Point::RetryLongFullReassembly, (Cause::FullReassembly, Form::Long)),
+    (Point::RetryMailQuota, (Cause::Quota, Form::Mail)),
+    (Point::RetryMailFailedBatch, (Cause::FailedBatch, Form::Mail)),
+    (Point::RetryMailFullTable, (Cause::FullTable, Form::Mail)),
+    (Point::RetryMailFullCustody, (Cause::FullCustody, Form::Mail)),
+];
 
-        /// What each of [`POINTS`] requires.
-        const REQUIRED: [(Cause, Form); POINTS.len()] = [$((Cause::$cause, Form::$form),)*];
-    };
-}
-
-points! {
-    "retry/quota" = Quota Short, "quota-burst", "A message arrived again after the quota had refused it.";
-    "retry/failed-batch" = FailedBatch Short, "quota-burst", "A message arrived again after its batch had failed.";
-    "retry/full-table" = FullTable Short, "chunked-transfers", "A message arrived again after it had found no room for its stream.";
-    "retry/long-quota" = Quota Long, "chunked-transfers", "A long message arrived again after the quota had refused it.";
-    "retry/long-failed-batch" = FailedBatch Long, "chunked-transfers", "A long message arrived again after its batch had failed.";
-    "retry/long-full-table" = FullTable Long, "chunked-transfers", "A long message arrived again after it had found no room for its stream.";
-    "retry/long-full-reassembly" = FullReassembly Long, "chunked-transfers", "A long message arrived after reassembly had had no room for one of its chunks.";
-    "retry/mail-quota" = Quota Mail, "late-mail", "A mail was fetched again after the quota had refused it.";
-    "retry/mail-failed-batch" = FailedBatch Mail, "tight-custody", "A mail was fetched again after its batch had failed.";
-    "retry/mail-full-table" = FullTable Mail, "tight-custody", "A mail was fetched again after it had found no room for its stream.";
-    "retry/mail-full-custody" = FullCustody Mail, "tight-custody", "A mail was fetched again after full custody had refused it.";
-}
-
-/// Counts the points in `POINTS`.
+/// Counts the points in [`REQUIRED`].
 #[derive(Default)]
 pub struct Retries {
     /// The latest refusal of each message by each node, until the message arrives there again.
     refused: SortedMap<(NodeId, MessageId), Cause>,
-    reached: [u64; POINTS.len()],
 }
 
 fn cause_of(reason: &str) -> Option<Cause> {
@@ -82,14 +69,14 @@ fn form_of(message: MessageId, passage: Passage, now: &Now<'_>) -> Form {
 impl Monitor for Retries {
     reads!(Seen { Arrived Answered Unverified });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Seen(observed) = event else { return };
         let (node, message, cause) = match *observed {
             Observed::Arrived { message: Some(message), node, passage, .. } => {
                 let Some(cause) = self.refused.remove(&(node, message)) else { return };
                 let retry = (cause, form_of(message, passage, now));
-                if let Some(index) = REQUIRED.iter().position(|required| *required == retry) {
-                    self.reached[index] += 1;
+                if let Some(&(point, _)) = REQUIRED.iter().find(|(_, required)| *required == retry) {
+                    found.reached(point);
                 }
                 return;
             }
@@ -103,9 +90,5 @@ impl Monitor for Retries {
         if let (Some(message), Some(cause)) = (message, cause) {
             self.refused.insert((node, message), cause);
         }
-    }
-
-    fn coverage(&self) -> Vec<(&'static str, u64)> {
-        POINTS.iter().map(|point| point.id).zip(self.reached).filter(|(_, count)| *count > 0).collect()
     }
 }

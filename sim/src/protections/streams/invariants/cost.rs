@@ -11,7 +11,6 @@ use super::budget_refusals::BudgetRefusals;
 use super::open_cost::OpenCost;
 use super::prelude::*;
 use crate::plan::DiskOperation;
-use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
@@ -123,7 +122,7 @@ impl NodeCost {
         };
         if is_overloaded {
             findings.checked();
-            findings.reached_id(limits::CALLS_OF_BATCH);
+            findings.reached(Point::CallsOfBatch);
             if !met_full_batch {
                 return Err(format!(
                     "refused a call as overloaded before its batch had {BATCH_LIMIT} entries"
@@ -267,9 +266,8 @@ impl NodeCost {
                 }
                 self.existing
                     .extend(now.store(node).into_iter().flat_map(|store| store.open.restored.keys()));
-                if self.existing.len() as u64 > concurrent_files(&now.plan) {
-                    findings.reached_id(limits::FILES_OF_OPEN);
-                }
+                let exceeds_one_read = self.existing.len() as u64 > concurrent_files(&now.plan);
+                findings.reached_if(exceeds_one_read, Point::FilesOfOpen);
             }
             Event::World(World::Intended { message, .. }) => _ = self.reserving_since.insert(message, now.at),
             Event::World(World::DiskAnswered { number, operation, error, .. }) => {
@@ -295,9 +293,7 @@ impl NodeCost {
                 CommitEvent::BatchClosed { records, transitions, .. } => {
                     findings.checked();
                     let written = records.iter().filter(|(_, bytes)| bytes.is_some()).count();
-                    if written as u64 > concurrent_files(&now.plan) {
-                        findings.reached_id(limits::FILES_OF_BATCH);
-                    }
+                    findings.reached_if(written as u64 > concurrent_files(&now.plan), Point::FilesOfBatch);
                     self.budget_refusals.batch_closed(node, records, now);
                     self.check_closed_batch(node, records, transitions, now)?;
                 }

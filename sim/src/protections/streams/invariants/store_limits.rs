@@ -6,7 +6,6 @@
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, EffectCause, FileId, FileVersion};
-use crate::protections::streams::coverage::limits;
 use crate::protections::streams::model::specified::MAX_RECORD_BYTES;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
@@ -160,9 +159,7 @@ impl Monitor for StoreLimits {
         match event {
             Event::World(World::Booted { node, .. }) => {
                 let found = bytes_beyond_budget(*node, now);
-                if found > 0 {
-                    findings.reached_id(limits::OPEN_BEYOND_BUDGET);
-                }
+                findings.reached_if(found > 0, Point::OpenBeyondBudget);
                 let excess = self.excess_bytes.at(*node);
                 if found > *excess {
                     *excess =

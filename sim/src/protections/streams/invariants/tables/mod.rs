@@ -14,7 +14,6 @@ mod tests;
 
 use super::prelude::*;
 use crate::accounts::account;
-use crate::protections::streams::coverage::limits;
 use crate::sorted::SortedSet;
 use crate::words::counted;
 use contents::Contents;
@@ -103,9 +102,7 @@ impl Tables {
         let Some(model) = &mut state.model else { return };
         if let Report::Own(EngineEvent::Transition { table: Table::Receiver, record, .. }) = report {
             model.count_leftover_streams(*record, now, findings);
-            if model.meets_mail_in_custody(*record) {
-                findings.reached_id(limits::COPY_OF_MAIL);
-            }
+            findings.reached_if(model.meets_mail_in_custody(*record), Point::CopyOfMail);
         }
         let Err(mistake) = model.check(node, report, now) else { return };
         state.model = None;

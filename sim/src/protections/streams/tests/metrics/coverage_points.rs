@@ -253,8 +253,9 @@ fn the_points_for_batches_must_be_reached_in_five_percent_of_the_seeds() {
     let phases = 5;
     let failed_batch_points = 1;
     let five_percent_per_thousand = 50;
+    let without_retries = COVERAGE_POINTS.iter().filter(|point| !point.id.starts_with("retry/"));
     assert_eq!(
-        COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == five_percent_per_thousand).count(),
+        without_retries.filter(|point| point.per_thousand_seeds == five_percent_per_thousand).count(),
         crash_kinds * tables * phases + failed_batch_points
     );
 }

@@ -6,7 +6,6 @@
 
 use super::ruling::Ruling;
 use super::{Call, Model, UNREQUESTED};
-use crate::protections::streams::coverage::limits;
 use crate::protections::streams::invariants::available::{FORGOTTEN, SPENT, UNAVAILABLE};
 use crate::protections::streams::invariants::counters::NOT_IN_CUSTODY;
 use crate::protections::streams::invariants::prelude::*;
@@ -87,15 +86,15 @@ impl Model {
         if self.retirements < MIN_RETIREMENTS || self.contents.spent_streams(wall).next().is_none() {
             return;
         }
-        found.reached_id(limits::RETIREMENTS);
+        found.reached(Point::RetirementsAtLimit);
         if self.contents.receivers.contains_key(&record)
             || self.exceeded_limit(introducer, wall, now).is_some()
         {
             return;
         }
         match shares::exceeded_by(&self.contents.charged, introducer, &now.limits) {
-            Some(CapacityLimit::Pool { .. }) => found.reached_id(limits::SPENT_FILL_POOL),
-            Some(CapacityLimit::Claim { .. }) => found.reached_id(limits::SPENT_FILL_CLAIM),
+            Some(CapacityLimit::Pool { .. }) => found.reached(Point::SpentFillPool),
+            Some(CapacityLimit::Claim { .. }) => found.reached(Point::SpentFillClaim),
             _ => {}
         }
     }
