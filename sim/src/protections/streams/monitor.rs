@@ -115,6 +115,17 @@ impl Found {
         }
     }
 
+    /// Reports a violation at `node`. `mistake` is the rest of a sentence that starts with the node's name. Does
+    /// nothing if it is `None`.
+    pub(crate) fn did_wrong(&mut self, node: NodeId, mistake: impl Into<Option<String>>) {
+        self.violation(node, mistake.into().map(|mistake| format!("{node} {mistake}")));
+    }
+
+    /// Reports a violation about a record that no deviation excuses.
+    pub(crate) fn violation_about(&mut self, subject: Subject, description: String) {
+        self.violation_unless_excused(None, subject.node, subject, description);
+    }
+
     /// Reports a violation at `node` that is about the record `subject`. If `excuse` names a tolerated
     /// deviation, counts that instead.
     pub(crate) fn violation_unless_excused(

@@ -100,9 +100,8 @@ impl Monitor for ArrivalOrder {
             }
             Event::Seen(Observed::Arrived { node, message: Some(message), passage, .. }) => {
                 let message_copy = MessageCopy { message, copy: passage.copy, receiver: node };
-                if let Some(description) = self.check_order(message_copy, findings) {
-                    findings.violation(node, description);
-                }
+                let description = self.check_order(message_copy, findings);
+                findings.violation(node, description);
             }
             _ => {}
         }

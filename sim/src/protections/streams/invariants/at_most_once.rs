@@ -100,7 +100,7 @@ fn check_redelivery(
     if !passage.is_from_inbox() || !may_be_in_custody {
         let name = now.names.transaction(transaction);
         let detail = "as mail in custody, but it was not in custody";
-        findings.violation(node, format!("{node} dispatched {name} {detail}"));
+        findings.did_wrong(node, format!("dispatched {name} {detail}"));
     }
 }
 

@@ -8,9 +8,6 @@ use crate::invariants::{EffectKind, FileId};
 use crate::plan::DiskOperation;
 use crate::protections::streams::model::stores::BadRecord;
 
-/// The `excuse` of a violation that no tolerated deviation covers.
-const NO_EXCUSE: Option<&str> = None;
-
 /// The state of one node.
 #[derive(Default)]
 pub struct Node {
@@ -40,7 +37,7 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
             let title = now.record_title(node, *record);
             let detail = "at its last start and no longer is, though no operator changed it";
             let description = format!("{title} of {node} was {} {detail}", bad.reason);
-            findings.violation_unless_excused(NO_EXCUSE, node, subject, description);
+            findings.violation_about(subject, description);
         }
     }
 }
@@ -82,12 +79,7 @@ fn check_answer(
         (None, Some(UNAVAILABLE)) => "refused a stream as unavailable, but its record is intact".to_owned(),
         _ => return,
     };
-    findings.violation_unless_excused(
-        NO_EXCUSE,
-        node,
-        subject,
-        format!("{node} {detail}: {}", now.names.stream(stream)),
-    );
+    findings.violation_about(subject, format!("{node} {detail}: {}", now.names.stream(stream)));
 }
 
 const fn reads_store(operation: DiskOperation) -> bool {

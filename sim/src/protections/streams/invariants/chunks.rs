@@ -62,7 +62,7 @@ impl Chunks {
         let digest = DigestKey::of(&transaction.digest);
         if self.sent_digests.get(&message).is_some_and(|sent| *sent != digest) {
             let name = now.names.transaction(transaction);
-            findings.violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
+            findings.did_wrong(node, format!("dispatched {name}, but it is not what was sent"));
         }
     }
 }
@@ -116,9 +116,7 @@ impl Monitor for Chunks {
                 node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, ..
             }) => {
                 findings.checked();
-                if let Some(description) = exceeded_limit(node, cost_bytes, pending, &now.plan) {
-                    findings.violation(node, description);
-                }
+                findings.violation(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
             }
             _ => {}
         }

@@ -363,7 +363,7 @@ impl Monitor for Cost {
         let cost = self.at(node);
         let results = [cost.open.check(node, event, now), cost.check(node, event, now, findings)];
         for mistake in results.into_iter().filter_map(Result::err) {
-            findings.violation(node, format!("{node} {mistake}"));
+            findings.did_wrong(node, mistake);
         }
     }
 }

@@ -188,7 +188,7 @@ impl Counters {
             && let Some(mismatch) = state.first_mismatch(&counters)
         {
             state.is_reported = true;
-            findings.violation(node, format!("{node} {mismatch}"));
+            findings.did_wrong(node, mismatch);
         }
     }
 }

@@ -135,8 +135,7 @@ impl NodeDirectory {
                 let description = format!(
                     "{node} flushed its directory, but a power failure now could {consequence} {title}"
                 );
-                let subject = Subject::in_current_boot(node, record, now);
-                findings.violation_unless_excused(None, node, subject, description);
+                findings.violation_about(Subject::in_current_boot(node, record, now), description);
             }
         }
     }
@@ -161,12 +160,7 @@ impl NodeDirectory {
         if let Some((record, difference)) = differences.into_iter().find(|(record, _)| !is_excused(*record)) {
             let title = now.record_title(node, record);
             let description = format!("the store of {node} is idle, but {title} {difference}");
-            findings.violation_unless_excused(
-                None,
-                node,
-                Subject::in_current_boot(node, record, now),
-                description,
-            );
+            findings.violation_about(Subject::in_current_boot(node, record, now), description);
         } else if !self.may_have_temporaries
             && let Some(name) = now.view.visible_temporaries(node).first()
         {
@@ -251,14 +245,11 @@ impl Monitor for Directory {
                         // Other invariants tell the versions of a record apart by their batch numbers.
                         let previous = std::mem::replace(&mut directory.latest_batch, number);
                         if number <= previous {
-                            findings.violation(
-                                node,
-                                format!("{node} wrote batch {number} after batch {previous}"),
-                            );
+                            findings.did_wrong(node, format!("wrote batch {number} after batch {previous}"));
                         }
                         if std::mem::take(&mut directory.unreported_markers) > 0 && directory.is_settled {
                             let mistake = "finished a batch without reporting the marker of each new record";
-                            findings.violation(node, format!("{node} {mistake}"));
+                            findings.did_wrong(node, mistake.to_owned());
                         }
                         directory.awaits_first_file = records.iter().any(|(_, bytes)| bytes.is_some());
                         directory.note_check = None;
@@ -285,7 +276,7 @@ impl Monitor for Directory {
                         if number != directory.latest_durable_batch {
                             let mistake =
                                 format!("reported a marker of batch {number}, not of its latest durable one");
-                            findings.violation(node, format!("{node} {mistake}"));
+                            findings.did_wrong(node, mistake);
                         }
                         directory.unreported_markers = directory.unreported_markers.saturating_sub(1);
                     }

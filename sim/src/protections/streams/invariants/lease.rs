@@ -209,9 +209,7 @@ impl Monitor for Lease {
             }
             _ => return,
         };
-        if let Some(mistake) = mistake {
-            findings.violation(node, format!("{node} {mistake}"));
-        }
+        findings.did_wrong(node, mistake);
     }
 }
 

@@ -50,8 +50,7 @@ impl Monitor for LinkLocal {
                 if !self.dispatched.insert((now.transaction(), connection)) =>
             {
                 let name = now.names.transaction(transaction);
-                findings
-                    .violation(*node, format!("{node} dispatched {name} twice on connection {connection}"));
+                findings.did_wrong(*node, format!("dispatched {name} twice on connection {connection}"));
             }
             _ => {}
         }

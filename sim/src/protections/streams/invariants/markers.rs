@@ -175,8 +175,7 @@ fn check_durable_after_open(node: NodeId, now: &Now<'_>, findings: &mut Found) {
             let title = now.record_title(node, record);
             let description =
                 format!("{node} opened its store, but a power failure now could {consequence} {title}");
-            let subject = Subject::in_current_boot(node, record, now);
-            findings.violation_unless_excused(None, node, subject, description);
+            findings.violation_about(Subject::in_current_boot(node, record, now), description);
         }
     }
 }

@@ -52,7 +52,7 @@ impl NoteCheck {
         let listed: SortedSet<String> =
             text.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect();
         if let Some(name) = self.required.iter().find(|name| !listed.contains(*name)) {
-            return findings.violation(node, format!("{node} changed {name} without listing it in its note"));
+            return findings.did_wrong(node, format!("changed {name} without listing it in its note"));
         }
         let Some(mut allowed) = self.allowed else { return };
         allowed.extend(self.required);
@@ -61,8 +61,7 @@ impl NoteCheck {
             now.store(node).into_iter().flat_map(|store| store.bad.keys()).map(RecordName::to_string),
         );
         if let Some(name) = listed.iter().find(|name| !name.is_empty() && !allowed.contains(*name)) {
-            findings
-                .violation(node, format!("{node} still lists {name} in its note, although it is durable"));
+            findings.did_wrong(node, format!("still lists {name} in its note, although it is durable"));
         }
     }
 }

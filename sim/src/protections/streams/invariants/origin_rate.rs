@@ -216,19 +216,14 @@ impl Monitor for OriginRate {
                 if now.plan.config.quota.is_some() {
                     findings.checked();
                 }
-                if let Some(description) = self.check_dispatch(*node, &transaction.stream, now) {
-                    findings.violation(*node, description);
-                }
+                findings.violation(*node, self.check_dispatch(*node, &transaction.stream, now));
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) => {
                 let is_mail = passage.is_from_inbox();
                 if let Answer::Refused(reason) = answer {
                     count_refusal(reason, transaction.stream.class, &now.plan, findings);
-                    if let Some(description) =
-                        self.check_refusal(*node, &transaction.stream, is_mail, reason, now)
-                    {
-                        findings.violation(*node, description);
-                    }
+                    let description = self.check_refusal(*node, &transaction.stream, is_mail, reason, now);
+                    findings.violation(*node, description);
                 }
                 match (is_mail, answer.dispatches()) {
                     (true, true) => _ = self.at(*node).admitted_mail.insert(transaction.digest),

@@ -28,18 +28,15 @@ impl Monitor for Quota {
             findings.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {
             let stream = now.names.stream(stream);
-            findings.violation(
-                *node,
-                format!("{node} refused {stream} because the clock of its quota went back"),
-            );
+            findings.did_wrong(*node, format!("refused {stream} because the clock of its quota went back"));
         } else if let Some(expected) = now.quota_answer
             && expected != actual
         {
             let stream = now.names.stream(stream);
             let [actual, expected] = [actual, expected].map(|refused| refused.unwrap_or("charged"));
-            let detail =
+            let mistake =
                 format!("answered {actual} for the quota of {stream}; exact token buckets give {expected}");
-            findings.violation(*node, format!("{node} {detail}"));
+            findings.did_wrong(*node, mistake);
         }
     }
 }

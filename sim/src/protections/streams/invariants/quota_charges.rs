@@ -79,9 +79,7 @@ impl Monitor for QuotaCharges {
             _ => return,
         };
         findings.checked();
-        if let Some(mistake) = mistake {
-            findings.violation(node, format!("{node} {mistake}"));
-        }
+        findings.did_wrong(node, mistake);
     }
 }
 

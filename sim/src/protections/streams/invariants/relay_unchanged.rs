@@ -28,7 +28,7 @@ impl RelayUnchanged {
         findings.checked();
         if destination != self.accounts.of(node) {
             let name = now.names.transaction(transaction);
-            findings.violation(node, format!("{node} ran {name}, which was signed for another node"));
+            findings.did_wrong(node, format!("ran {name}, which was signed for another node"));
         }
     }
 
@@ -51,7 +51,7 @@ impl RelayUnchanged {
             let has_ended_here = || now.numbers.of_name(node, record).is_some();
             if belongs_to_another && !has_ended_here() {
                 let stream = now.names.stream(stored.key());
-                findings.violation(node, format!("{node} has a record of {stream}, which it only relayed"));
+                findings.did_wrong(node, format!("has a record of {stream}, which it only relayed"));
             }
         }
     }

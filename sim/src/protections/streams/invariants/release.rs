@@ -85,8 +85,7 @@ impl Release {
                     "{node} opened its store before batch {batch} of {} was durable: a power failure now could {consequence}",
                     now.record_title(node, record)
                 );
-                let subject = Subject::in_current_boot(node, record, now);
-                findings.violation_unless_excused(None, node, subject, description);
+                findings.violation_about(Subject::in_current_boot(node, record, now), description);
             }
         }
     }

@@ -37,14 +37,13 @@ impl Monitor for Restore {
         // Pairs compare by boot first, so the order of names starts again at each boot.
         let previous = self.last_reported.at(node).replace((life, record));
         if previous >= Some((life, record)) {
-            findings.violation(node, format!("{node} reported bad record {record} twice or out of order"));
+            findings.did_wrong(node, format!("reported bad record {record} twice or out of order"));
         }
         if !FILE_REASONS.contains(&reason)
             && let Some(defect) = value_defect(record, &now.view.loaded_record(node, record).image)
             && defect != reason
         {
-            findings
-                .violation(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
+            findings.did_wrong(node, format!("reported record {record} as {reason} instead of {defect}"));
         }
     }
 }

@@ -129,9 +129,7 @@ impl Monitor for Slots {
             }
             (None, _) => None,
         };
-        if let Some(mistake) = mistake {
-            findings.violation(*node, format!("{node} {mistake}"));
-        }
+        findings.did_wrong(*node, mistake);
     }
 }
 

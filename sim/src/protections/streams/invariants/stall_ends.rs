@@ -79,7 +79,7 @@ impl Monitor for StallEnds {
             {
                 let detail =
                     format!("from its relay inbox, but custody was full with {certainly_held} mails");
-                findings.violation(*node, format!("{node} admitted {} {detail}", name()));
+                findings.did_wrong(*node, format!("admitted {} {detail}", name()));
             }
         }
     }

@@ -119,14 +119,11 @@ fn check_size(node: NodeId, excess_bytes: u64, now: &Now<'_>, findings: &mut Fou
         }
     }
     if records > max_records + retired + due_to_faults {
-        findings.violation(
-            node,
-            format!("{node} has {records} records in its store; the limit is {max_records}"),
-        );
+        findings.did_wrong(node, format!("has {records} records in its store; the limit is {max_records}"));
     } else if bytes > budget_bytes + excess_bytes + unmarked_bytes(node, now) + added.bytes {
-        findings.violation(
+        findings.did_wrong(
             node,
-            format!("{node} has {bytes} bytes of records in its store; its budget is {budget_bytes}"),
+            format!("has {bytes} bytes of records in its store; its budget is {budget_bytes}"),
         );
     }
 }

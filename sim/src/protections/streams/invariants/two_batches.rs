@@ -75,9 +75,7 @@ impl Monitor for TwoBatches {
                 if !matches!(event, Report::Own(EngineEvent::Transition { staged: None, .. })) {
                     findings.checked();
                 }
-                if let Some(mistake) = self.at(*node).check(event) {
-                    findings.violation(*node, format!("{node} {mistake}"));
-                }
+                findings.did_wrong(*node, self.at(*node).check(event));
             }
             _ => {}
         }

@@ -80,7 +80,7 @@ impl Node {
         }
         findings.checked();
         let detail = "but its tables do not match what was durable before it";
-        findings.violation(node, format!("{node} undid batch {}, {detail}", batch.0));
+        findings.did_wrong(node, format!("undid batch {}, {detail}", batch.0));
     }
 
     fn has_fault_changed_a_record(&self, node: NodeId, now: &Now<'_>) -> bool {

@@ -23,8 +23,7 @@ impl<I: Invariant> Monitor for UniversalMonitor<I> {
             self.0.event(now.at, event, now.view, &mut violations);
         }
         for violation in violations {
-            let description = violation.saw;
-            findings.violation(violation.node, description);
+            findings.violation(violation.node, violation.saw);
         }
     }
 }

@@ -293,7 +293,7 @@ fn check_waiting(node: NodeId, mail: &Transaction, now: &Now<'_>, findings: &mut
         Some(Wait::Neglected) => "and room for it, but leaves it waiting",
         _ => return,
     };
-    findings.violation(node, format!("{node} has mail {} {state}", now.names.transaction(mail)));
+    findings.did_wrong(node, format!("has mail {} {state}", now.names.transaction(mail)));
 }
 
 impl Monitor for Honest {

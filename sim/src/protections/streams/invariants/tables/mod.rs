@@ -90,7 +90,7 @@ impl Tables {
                 findings.checked();
                 match build_model(node, *restored, &state.bad_records, now) {
                     Ok(model) => state.model = Some(Box::new(model)),
-                    Err(mistake) => findings.violation(node, format!("{node} {mistake}")),
+                    Err(mistake) => findings.did_wrong(node, mistake),
                 }
             }
             Report::Own(EngineEvent::Transition { .. } | EngineEvent::LinkLocal { .. }) => {

@@ -103,7 +103,7 @@ impl Verdict {
         let actual = actual.id();
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
         let detail = format!("as {actual}, but earlier arrivals make it {expected}");
-        findings.violation(node, format!("{node} judged {stream}#{sequence} {detail}"));
+        findings.did_wrong(node, format!("judged {stream}#{sequence} {detail}"));
     }
 }
 
