@@ -167,13 +167,7 @@ impl Monitor for Combined {
                 self.note_stalls(node, |stall| stall == Stall::Handler(node, transaction.stream.class), now);
             }
             Event::World(World::FrameSent { message: Some(_), from, to, channel, .. }) => {
-                // `Stall::channel` uses the number of channels only for handler stalls.
-                let unused_channel_count = usize::MAX;
-                let blocks_message = |stall: Stall| {
-                    matches!(stall, Stall::Channel { .. })
-                        && stall.channel(from, to, unused_channel_count) == Some(channel.into())
-                };
-                self.note_stalls(to, blocks_message, now);
+                self.note_stalls(to, |stall| stall.stalled_channel(from, to) == Some(channel), now);
             }
             Event::World(World::Died { node, .. }) => {
                 let has_batch_in_progress = now.batches.phases(node).next().is_some();

@@ -16,12 +16,9 @@ pub struct Stalls {
 
 /// Whether another channel from `from` to `to` is stalled, and `channel` is not.
 fn bypasses_stall(now: &Now<'_>, from: NodeId, to: NodeId, channel: u8) -> bool {
-    let channel_stalls = now.stalls.iter().filter(|(_, stall)| matches!(stall, Stall::Channel { .. }));
-    // `Stall::channel` uses the number of channels only for handler stalls, which are left out here.
-    let unused_channel_count = usize::MAX;
     let mut stalled_channels =
-        channel_stalls.filter_map(|(_, stall)| stall.channel(from, to, unused_channel_count)).peekable();
-    stalled_channels.peek().is_some() && stalled_channels.all(|stalled| stalled != usize::from(channel))
+        now.stalls.iter().filter_map(|(_, stall)| stall.stalled_channel(from, to)).peekable();
+    stalled_channels.peek().is_some() && stalled_channels.all(|stalled| stalled != channel)
 }
 
 impl Monitor for Stalls {

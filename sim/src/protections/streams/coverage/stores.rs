@@ -44,8 +44,7 @@ impl Monitor for Stores {
                 let Some(change) = now.acts.get(&fault) else { return };
                 let state = self.nodes.at(change.node);
                 state.pending_acts.push(change.act);
-                let removes_store = change.removes_all_records();
-                if removes_store {
+                if change.act == StoreAct::RemoveStore {
                     state.was_removed_while_custody_full = std::mem::take(&mut state.custody_is_full);
                 }
             }

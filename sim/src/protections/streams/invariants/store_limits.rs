@@ -42,7 +42,7 @@ fn files_awaiting_removal(node: NodeId, now: &Now<'_>) -> u64 {
         now.lifespans.may_be_retired(node, Some(*record))
             && now.view.visible_image(node, now.numbers.name(*record)) != RecordImage::Absent
     };
-    now.numbers.receiver_records(node).map(|(record, _)| record).filter(is_retired_file).count() as u64
+    now.numbers.receiver_records(node).filter(is_retired_file).count() as u64
 }
 
 /// The number and size of the record files that are there only because a fault has created them or brought

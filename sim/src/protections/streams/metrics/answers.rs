@@ -9,18 +9,12 @@ pub struct Answers {
     verdicts: BTreeMap<&'static str, u64>,
     /// The number of refused admissions, failed verifications, refused sequence reservations and failed opens, by reason.
     reasons: BTreeMap<&'static str, u64>,
-    slices: Slices,
     /// The number of admissions in each time slice that led to no dispatch.
     undispatched: Vec<u64>,
 }
 
 impl Monitor for Answers {
     reads!(World { OpenFailed } Seen { Unverified Answered ReserveAnswered });
-
-    fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::for_plan(plan);
-        true
-    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
@@ -35,7 +29,7 @@ impl Monitor for Answers {
                     Answer::Unscheduled => "unscheduled",
                 };
                 *self.verdicts.entry(verdict).or_default() += 1;
-                *self.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
+                *now.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })
             | Event::Seen(Observed::Unverified { reason, .. })

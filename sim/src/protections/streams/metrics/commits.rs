@@ -17,7 +17,6 @@ const MAX_BATCHES: u64 = 2;
 /// Collects batch counts, batch sizes and peak store use.
 #[derive(Default)]
 pub struct Commits {
-    slices: Slices,
     /// The time slice in which each node's store was last sampled.
     last_sampled_slice: PerNode<Option<usize>>,
     /// The number of batches with each number of records.
@@ -55,12 +54,12 @@ impl Commits {
     /// Adds the node's latest closed batch, and its records, to the counts of the current time slice.
     fn count_durable_batch(&mut self, node: NodeId, now: &Now<'_>) {
         let records = now.batches.records(node).len() as u64;
-        *self.slices.entry(&mut self.durable_batches, now.at) += 1;
-        *self.slices.entry(&mut self.durable_records, now.at) += records;
+        *now.slices.entry(&mut self.durable_batches, now.at) += 1;
+        *now.slices.entry(&mut self.durable_records, now.at) += records;
     }
 
     fn sample_store_once_per_slice(&mut self, node: NodeId, now: &Now<'_>) {
-        let slice = self.slices.index(now.at);
+        let slice = now.slices.index(now.at);
         let previous_slice = self.last_sampled_slice.at(node).replace(slice);
         if previous_slice != Some(slice) {
             self.sample_store(node, now);
@@ -82,12 +81,6 @@ impl Commits {
 
 impl Monitor for Commits {
     reads!(World { Died } Engine { Transition } Commit { BatchClosed BatchDurable });
-
-    /// Returns `true`, which asks for the events of this run.
-    fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::for_plan(plan);
-        true
-    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {

@@ -20,7 +20,6 @@ use super::invariants::prelude::*;
 use crate::figures::{Figure, LimitUse, Shape};
 use crate::ledger::spans::FaultSpans;
 use crate::ledger::totals::RunTotals;
-use crate::metrics::slices::Slices;
 use crate::outcome::Outcome;
 use lanes::Lanes;
 pub use latencies::NO_LATENCY;
@@ -72,7 +71,7 @@ impl Collector {
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
         let mut outcome = Outcome {
-            slice_ns: Slices::for_plan(&now.plan).width_ns(),
+            slice_ns: now.slices.width_ns(),
             fault_spans: self.spans.finish(now.at),
             ..self.totals.finish(now.at)
         };

@@ -36,7 +36,6 @@ pub(super) fn record_readings(node: NodeId, used: TableUse, metrics: &mut Metric
 /// Tracks the table use of all nodes.
 #[derive(Default)]
 pub(super) struct Usage {
-    slices: Slices,
     latest: SortedMap<NodeId, UsePerLimit>,
     /// The peak use in each time slice.
     over_time: Vec<UsePerLimit>,
@@ -52,7 +51,7 @@ impl Usage {
 
     /// Returns the current time slice. A new slice starts with the current use.
     fn current_slice(&mut self, now: &Now<'_>) -> &mut UsePerLimit {
-        let index = self.slices.index(now.at);
+        let index = now.slices.index(now.at);
         if index >= self.over_time.len() {
             let current = self.latest.values().copied().fold(UsePerLimit::default(), max_each);
             self.over_time.resize(index + 1, current);
@@ -63,11 +62,6 @@ impl Usage {
 
 impl Monitor for Usage {
     reads!(World { Died } Engine { TableUse });
-
-    fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::for_plan(plan);
-        true
-    }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {

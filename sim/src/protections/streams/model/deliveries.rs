@@ -11,10 +11,11 @@
 //! such a dispatch, but it counts only if no loss of the message is known. In particular, the message counts
 //! as lost if the original chunk still arrives and is rejected (`note_chunk`).
 
-pub use super::delivery_status::{DeliveryStatus, STILL_HELD};
+pub use super::delivery_status::DeliveryStatus;
 
-use super::delivery_status::{StatusIndex, StatusTable, tally};
+use super::delivery_status::{StatusIndex, StatusTable};
 use super::prelude::*;
+use crate::ledger::loss::{STILL_HELD, UNEXPLAINED};
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::MailGone;
@@ -181,7 +182,18 @@ impl Deliveries {
     /// The number of dispatched messages, and the number of lost messages by cause. Messages without a known
     /// cause count as `unexplained`.
     pub fn tally(&self) -> (u64, BTreeMap<&'static str, u64>) {
-        tally(self.endings().map(|(_, status)| status))
+        let mut dispatched = 0;
+        let mut losses = BTreeMap::new();
+        for (_, status) in self.endings() {
+            match status {
+                DeliveryStatus::NotIntended => {}
+                DeliveryStatus::Dispatched => dispatched += 1,
+                DeliveryStatus::Held => *losses.entry(STILL_HELD).or_default() += 1,
+                DeliveryStatus::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
+                DeliveryStatus::Unexplained => *losses.entry(UNEXPLAINED).or_default() += 1,
+            }
+        }
+        (dispatched, losses)
     }
 
     /// Derives the status from the stage, from crashes of the message's node, and from the observed losses.

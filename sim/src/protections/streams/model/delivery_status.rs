@@ -3,11 +3,7 @@
 //! A message can have several copies, such as retries and duplicates. It is dispatched if any copy was.
 //! Otherwise its cause of loss is the one with the highest [`LossCause::strength`] among its copies.
 
-use crate::ledger::loss::{self, LossCause};
-use std::collections::BTreeMap;
-
-/// The name under which held messages are listed among the losses.
-pub const STILL_HELD: &str = loss::STILL_HELD;
+use crate::ledger::loss::LossCause;
 
 /// The result of a message if the run ended now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,22 +36,6 @@ impl DeliveryStatus {
             _ => *self = Self::Lost(cause),
         }
     }
-}
-
-/// Returns the number of dispatched messages, and the number of all other offered messages by cause.
-pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTreeMap<&'static str, u64>) {
-    let mut dispatched = 0;
-    let mut losses = BTreeMap::new();
-    for status in statuses {
-        match status {
-            DeliveryStatus::NotIntended => {}
-            DeliveryStatus::Dispatched => dispatched += 1,
-            DeliveryStatus::Held => *losses.entry(STILL_HELD).or_default() += 1,
-            DeliveryStatus::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
-            DeliveryStatus::Unexplained => *losses.entry(loss::UNEXPLAINED).or_default() += 1,
-        }
-    }
-    (dispatched, losses)
 }
 
 /// A [`DeliveryStatus`] in 2 bytes instead of 32, as its index in a [`StatusTable`].

@@ -116,8 +116,7 @@ pub struct Interner {
     record_names: Vec<RecordName>,
     /// The table and stream of each record, by its number.
     record_identities: Vec<(Table, StreamNumber)>,
-    /// Each node's receiver records, with their streams.
-    receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
+    receiver_records: PerNode<Vec<RecordNumber>>,
     records_by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
     /// The node of each record, by its number.
     record_nodes: Vec<NodeId>,
@@ -127,10 +126,9 @@ pub struct Interner {
 }
 
 impl Interner {
-    /// The receiver records that events have named at a node, with their streams.
-    pub(crate) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = (RecordNumber, &StreamKey)> {
-        let records = self.receiver_records.get(node).into_iter().flatten();
-        records.map(|(record, stream)| (*record, self.key(*stream)))
+    /// The receiver records that events have named at a node.
+    pub(crate) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = RecordNumber> {
+        self.receiver_records.get(node).into_iter().flatten().copied()
     }
 
     /// Assigns numbers to what the event refers to, and makes them current until the next event.
@@ -201,7 +199,7 @@ impl Interner {
             self.record_identities.push((table, stream));
             self.records_by_name.insert((node, name), record);
             if table == Table::Receiver {
-                self.receiver_records.at(node).push((record, stream));
+                self.receiver_records.at(node).push(record);
             }
             (stream, record)
         })

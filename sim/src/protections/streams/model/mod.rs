@@ -31,6 +31,7 @@ mod transactions;
 mod updates;
 
 use super::{Burst, Route};
+use crate::metrics::slices::Slices;
 use crate::plan::Fault;
 use batches::Batches;
 use deliveries::Deliveries;
@@ -78,6 +79,8 @@ pub struct SharedModel {
     pub plan: Arc<Plan>,
     /// Maps accounts to nodes.
     pub names: Names,
+    /// The time slices of the metrics.
+    pub(super) slices: Slices,
     /// What the plan does to stores. Only coverage points read this: an act may have no effect.
     pub acts: StoreActs,
     /// The indices of the stream, record and transaction that the current event refers to.
@@ -140,6 +143,7 @@ impl SharedModel {
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
         Self {
             acts: store_acts::of_run(&plan, &names),
+            slices: Slices::for_plan(&plan),
             numbers: Interner::default(),
             ready: BTreeSet::new(),
             fates: Deliveries::new(&plan),

@@ -10,16 +10,7 @@ pub enum Stall {
     /// The handler of a class at a node.
     Handler(NodeId, Class),
     /// A channel between two nodes, in one direction or both.
-    Channel {
-        /// The sending node.
-        from: NodeId,
-        /// The receiving node.
-        to: NodeId,
-        /// Whether only the direction from `from` to `to` is stalled.
-        one_way: bool,
-        /// The index of the channel.
-        channel: u8,
-    },
+    Channel { from: NodeId, to: NodeId, one_way: bool, channel: u8 },
 }
 
 impl Stall {
@@ -46,12 +37,15 @@ impl Stall {
         match self {
             // A stalled handler blocks the channel to which its class's lane is pinned.
             Self::Handler(node, class) => (node == receiver).then_some(class.index() % channels),
-            Self::Channel { from, to, one_way, channel } => {
-                let is_forward = (from, to) == (sender, receiver);
-                let is_backward = (to, from) == (sender, receiver);
-                let applies = is_forward || (is_backward && !one_way);
-                applies.then_some(channel.into())
-            }
+            Self::Channel { .. } => self.stalled_channel(sender, receiver).map(usize::from),
         }
+    }
+
+    /// Like [`Self::channel`], but `None` for a stalled handler.
+    pub fn stalled_channel(self, sender: NodeId, receiver: NodeId) -> Option<u8> {
+        let Self::Channel { from, to, one_way, channel } = self else { return None };
+        let is_forward = (from, to) == (sender, receiver);
+        let is_backward = (to, from) == (sender, receiver);
+        (is_forward || (is_backward && !one_way)).then_some(channel)
     }
 }

@@ -204,9 +204,4 @@ impl StoreAct {
     pub(crate) const fn has_duration(&self) -> bool {
         matches!(self, Self::LowerBudget { .. })
     }
-
-    /// Whether it erases replay state, so that the affected streams start afresh.
-    pub const fn forgets(&self) -> bool {
-        matches!(self, Self::Clear { .. } | Self::RemoveStore)
-    }
 }

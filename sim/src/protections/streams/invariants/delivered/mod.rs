@@ -10,7 +10,8 @@ mod rejections;
 mod routes;
 
 use super::prelude::*;
-use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
+use crate::ledger::loss::STILL_HELD;
+use crate::protections::streams::model::deliveries::DeliveryStatus;
 use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
 use rejections::Rejection;
