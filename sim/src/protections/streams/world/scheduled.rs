@@ -8,47 +8,25 @@
 use super::prelude::*;
 use super::signals::LaneProgress;
 use crate::world::network::Signal;
-use groundhog_engine::streams::lanes::TransferId;
 
 #[derive(Clone, Debug)]
 pub(super) enum ScheduledEvent {
-    /// The sender gives up on a lost frame. `ends_transfer` is set if it was the last frame of its transfer
-    /// (the frames of one message).
-    FrameGivenUp {
-        direction: Direction,
-        generation: LinkGeneration,
-        transfer: TransferId,
-        ends_transfer: bool,
-    },
+    /// The sender gives up on a lost frame.
+    FrameGivenUp { direction: Direction, generation: LinkGeneration, progress: LaneProgress },
+    /// The sender looks at its full send buffer again.
     BufferMayHaveRoom(Direction),
     /// A receiver's signal reaches the sender. The [`Notice`] is its content, such as flow-control credit.
     Signal(Signal, Notice),
     /// Sends another copy of a message. `copy` starts at 1.
-    SendCopy {
-        message: MessageId,
-        copy: u32,
-    },
+    SendCopy { message: MessageId, copy: u32 },
     /// A caller's deadline has passed. Wakes the sending task, which drops the caller's message.
-    CallerGivesUp {
-        node: NodeId,
-        life: Life,
-        class: Class,
-    },
+    CallerGivesUp { node: NodeId, life: Life, class: Class },
     /// A ring member runs a maintenance pass, which refreshes its view of the ring.
-    Maintain {
-        node: NodeId,
-        life: Life,
-    },
+    Maintain { node: NodeId, life: Life },
     /// A member that announced its departure stops.
-    FinishLeaving {
-        node: NodeId,
-        life: Life,
-    },
+    FinishLeaving { node: NodeId, life: Life },
     /// One member hands over the mail for which another has become responsible.
-    HandOff {
-        from: NodeId,
-        to: NodeId,
-    },
+    HandOff { from: NodeId, to: NodeId },
 }
 
 impl ScheduledEvent {
@@ -84,12 +62,7 @@ impl StreamsWorld<'_> {
             | ScheduledEvent::Maintain { node, life }
             | ScheduledEvent::FinishLeaving { node, life }
                 if !self.is_alive(node, life) => {}
-            ScheduledEvent::FrameGivenUp { direction, generation, transfer, ends_transfer } => {
-                // Unblock the lane as if the frame had been delivered and its credit returned.
-                let progress = LaneProgress {
-                    finished_transfer: ends_transfer.then_some(transfer),
-                    credit: Some(transfer.class),
-                };
+            ScheduledEvent::FrameGivenUp { direction, generation, progress } => {
                 self.advance_lane(direction, generation, progress);
             }
             ScheduledEvent::BufferMayHaveRoom(direction) => self.send_ready_frames(direction),

@@ -30,6 +30,7 @@ pub(super) enum Notice {
 pub(super) type Answers = SmallVec<ReferenceAnswer, 2>;
 
 /// What a sender's lane gets back for one frame.
+#[derive(Clone, Debug)]
 pub(super) struct LaneProgress {
     /// The transfer that is no longer in flight.
     pub finished_transfer: Option<TransferId>,
@@ -92,12 +93,10 @@ impl StreamsWorld<'_> {
         // An adversary's frame belongs to no transfer, so no lane waits for it.
         if let Some(transfer) = transfer {
             let direction = Direction { from: sent.from, to: sent.to };
-            let due = ScheduledEvent::FrameGivenUp {
-                direction,
-                generation: sent.generation,
-                transfer,
-                ends_transfer,
-            };
+            // Unblock the lane as if the frame had been delivered and its credit returned.
+            let finished_transfer = ends_transfer.then_some(transfer);
+            let progress = LaneProgress { finished_transfer, credit: Some(transfer.class) };
+            let due = ScheduledEvent::FrameGivenUp { direction, generation: sent.generation, progress };
             self.schedule_event(given_up_at, Some(sent.from), due);
         }
     }

@@ -49,26 +49,6 @@ pub struct SignedMessage {
     pub(super) exposed: bool,
 }
 
-/// How often a periodic action runs. Each repetition schedules the next one.
-struct Repetitions {
-    count: u32,
-    every_us: u64,
-}
-
-impl Repetitions {
-    /// Returns `None` if the act is not periodic.
-    fn of_act(act: &Act) -> Option<Self> {
-        match *act {
-            Act::Send(Burst { count, every_us, .. })
-            | Act::Flood(Flood { count, every_us, .. })
-            | Act::Hostile(HostileBurst { count, every_us, .. })
-            | Act::Signalling { count, every_us, .. }
-            | Act::Mail(MailAct::Flood { mails: count, every_us }) => Some(Self { count, every_us }),
-            _ => None,
-        }
-    }
-}
-
 impl StreamsWorld<'_> {
     /// Runs repetition `ordinal` of the action at `index`.
     pub(super) fn run_action(&mut self, index: u32, ordinal: u32) {
@@ -76,7 +56,13 @@ impl StreamsWorld<'_> {
         let action = &plan.actions[index as usize];
         let node = action.node;
         let act = &action.act;
-        if let Some(Repetitions { count, every_us }) = Repetitions::of_act(act) {
+        // Each repetition of a periodic action schedules the next one.
+        if let Act::Send(Burst { count, every_us, .. })
+        | Act::Flood(Flood { count, every_us, .. })
+        | Act::Hostile(HostileBurst { count, every_us, .. })
+        | Act::Signalling { count, every_us, .. }
+        | Act::Mail(MailAct::Flood { mails: count, every_us }) = *act
+        {
             self.schedule_repetition(index, ordinal, count, every_us);
         }
         match act {

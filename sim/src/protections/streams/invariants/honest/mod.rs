@@ -328,8 +328,7 @@ impl Monitor for Honest {
                 self.note_refusal(node, &transaction, passage, answer, now);
                 if passage.is_from_inbox() {
                     self.overtaking.mail_answered(node, &transaction, answer, now);
-                }
-                if !passage.is_from_inbox() {
+                } else {
                     self.end_admission(node, Some(answer), now, findings);
                 }
                 let (Some(message), Answer::Verdict(verdict)) = (message, answer) else { return };

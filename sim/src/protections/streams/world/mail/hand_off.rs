@@ -4,14 +4,6 @@ use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::Fetched;
 
-#[derive(Clone, Copy)]
-struct HandOff {
-    source: NodeId,
-    recipient: NodeId,
-    /// If not, `source` deletes each mail that it has handed over.
-    source_stays_in_ring: bool,
-}
-
 impl StreamsWorld<'_> {
     /// Gives `recipient` a copy of each mail on `source` whose destination is in the recipient's part of the
     /// ring. Returns the number of mails that are new to `recipient`.
@@ -20,11 +12,10 @@ impl StreamsWorld<'_> {
             return 0;
         }
         self.expire_mail();
-        let hand_off = HandOff { source, recipient, source_stays_in_ring: self.can_be_reached(source) };
         let mut new_mails = 0;
         for destination in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
             if self.is_responsible_for_mail(recipient, destination) {
-                new_mails += self.transfer_inbox(hand_off, destination);
+                new_mails += self.transfer_inbox(source, recipient, destination);
             }
         }
         new_mails
@@ -39,8 +30,9 @@ impl StreamsWorld<'_> {
 
     /// Hands over the mail for one destination, and returns the number of mails that are new to the
     /// recipient. Each copy keeps the original expiry.
-    fn transfer_inbox(&mut self, hand_off: HandOff, destination: NodeId) -> u32 {
-        let HandOff { source, recipient, source_stays_in_ring } = hand_off;
+    fn transfer_inbox(&mut self, source: NodeId, recipient: NodeId, destination: NodeId) -> u32 {
+        // If not, `source` deletes each mail that it has handed over.
+        let source_stays_in_ring = self.can_be_reached(source);
         let account = self.account_of(destination);
         let mails: Vec<Fetched> = self.streams().nodes[source.index()].carrier.read(account).collect();
         let mut new_mails = 0;
