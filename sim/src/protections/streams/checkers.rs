@@ -88,7 +88,6 @@ impl ledger::Monitor for StreamsMonitor {
         view: &dyn View,
         violations: &mut Vec<Violation>,
     ) {
-        // Convert the ledger's generic event to the typed event of streams.
         let event = &Event::of(event);
         // The model is updated in two steps. `before_monitors` adds what the monitors need in order to read
         // this event, such as the record that it refers to. `after_monitors` updates the state that they

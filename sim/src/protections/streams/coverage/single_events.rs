@@ -15,7 +15,6 @@ pub const DELEGATION_EXPIRED: &str = "delegation-expired";
 pub struct SingleEvents;
 
 impl Monitor for SingleEvents {
-    // The kinds of event that this monitor receives.
     reads!(
         World { ClockSet NotSent FrameLost }
         Seen { Unverified Answered Link Relayed Routed Arrived Left HandedOff ConnectionRetired }
@@ -64,7 +63,6 @@ fn count_observed_event(event: &Observed, now: &Now<'_>, found: &mut Found) {
         },
         // Only an attacker's frames carry no workload message.
         Observed::Relayed { message: None, .. } => found.reached(Point::AdversaryRelayed),
-        // A member left the ring.
         Observed::Left { hand_off: true, .. } => found.reached(Point::LeftWithHandOff),
         Observed::Left { hand_off: false, .. } => found.reached(Point::LeftWithoutHandOff),
         Observed::HandedOff { mails, .. } => found.reached_if(*mails > 0, Point::MailHandedOff),

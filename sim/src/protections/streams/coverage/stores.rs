@@ -55,7 +55,6 @@ impl Monitor for Stores {
                 found.reached_if(!retiring_batches.is_empty(), Point::RetirementCut);
             }
             Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).count_effect(event, found),
-            // This arm receives both the `Commit` and the `Engine` events that `reads!` lists.
             Event::Engine { node, event: ref report, .. } => {
                 let state = self.nodes.at(node);
                 state.note_report(report, found);
@@ -64,7 +63,6 @@ impl Monitor for Stores {
             // The remaining points count streams and custody that a store act has reset. Skip their
             // bookkeeping if the run has no such acts.
             _ if now.acts.is_empty() => {}
-            // A signed transaction leaves its sender for the first time.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.count_sent(node, &transaction, now, found);
             }

@@ -29,7 +29,6 @@ impl Monitor for Windows {
     fn begin(&mut self, plan: &Plan) -> bool {
         // A second runtime is another node that runs with the same account.
         self.first_signers = plan.second_runtimes().next().map(|_| FxHashMap::default());
-        // This monitor applies to every plan.
         true
     }
 

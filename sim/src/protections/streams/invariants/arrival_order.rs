@@ -65,7 +65,6 @@ impl Monitor for ArrivalOrder {
     reads!(World { Died FrameSent FrameDelivered FrameLost } Seen { Arrived });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // The result is whether this monitor receives events in this run.
         plan.config.links.references.is_some()
     }
 

@@ -112,7 +112,6 @@ fn check_redelivery(
 /// boot.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
     let Subject { node, record, since: previous_life } = subject;
-    // The model compares digests by their first 64 bits.
     let digest_word = DigestKey::word(&transaction.digest);
     // The engine retires a spent stream before an admission, so only an unspent version can refuse the
     // transaction.

@@ -49,7 +49,6 @@ impl Monitor for Authentic {
         for ((_, number), (flood, forgery)) in forged {
             self.forgers.insert(flood.account(plan.seed, number).public().did(), forgery);
         }
-        // Returning false switches the invariant off for a run that has no forger.
         !self.forgers.is_empty()
     }
 

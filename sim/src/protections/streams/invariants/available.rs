@@ -95,7 +95,6 @@ impl Available {
 /// The number of records that have no file but still take up room in the node's tables. A running node does
 /// not notice that a file was removed, and a bad record keeps its place until it is cleared.
 fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
-    // What faults have done to the node's files in this boot.
     let effects = now.view.effects(node, now.life(node));
     let removed =
         effects.iter().filter(|effect| effect.kind == EffectKind::Removed).filter_map(changed_record);

@@ -91,7 +91,6 @@ fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> O
 impl Monitor for Chunks {
     reads!(Seen { Exposed Dispatched Link });
 
-    /// Returns whether the invariant applies to this plan.
     fn begin(&mut self, plan: &Plan) -> bool {
         plan.config.links.chunks.is_some()
     }

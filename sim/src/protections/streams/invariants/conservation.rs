@@ -39,7 +39,6 @@ impl Monitor for Conservation {
                 "message {first} was neither dispatched nor lost for a known cause; {} in total",
                 unexplained.len()
             );
-            // The violation concerns no particular node.
             findings.violation(None::<NodeId>, description);
         }
     }

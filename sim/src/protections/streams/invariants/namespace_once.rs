@@ -58,7 +58,6 @@ impl Monitor for NamespaceOnce {
             findings.violation_unless_excused(
                 excuse,
                 *node,
-                // The violation is not about a record of the store.
                 None::<Subject>,
                 format!("the namespace at {node} {detail}"),
             );

@@ -21,9 +21,7 @@ impl Monitor for Quota {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
         let actual = charge.refused;
-        let has_prediction = now.quota_answer.is_some();
-        // Without a prediction, the case counts as skipped.
-        findings.checked_if(has_prediction);
+        findings.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
             findings.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {

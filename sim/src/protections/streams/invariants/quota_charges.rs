@@ -42,14 +42,12 @@ impl Monitor for QuotaCharges {
     reads!(Seen { Arrived } Engine { Quota Transition LinkLocal });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // The monitor runs only if the plan has a quota.
         plan.config.quota.is_some()
     }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, report) = match *event {
             Event::Seen(Observed::Arrived { node, .. }) => {
-                // A new admission starts, so clear the node's flag.
                 *self.at(node) = false;
                 return;
             }

@@ -52,7 +52,6 @@ impl Monitor for ReferenceResolves {
     reads!(World { FrameSent FrameDelivered FrameLost });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // The monitor receives events only if the plan enables references.
         plan.config.links.references.is_some()
     }
 

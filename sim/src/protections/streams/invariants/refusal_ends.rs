@@ -19,8 +19,7 @@ impl Monitor for RefusalEnds {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, .. }) = event else { return };
         // The shared slot model has already processed this answer. Only a refused new stream matters here.
-        let slot_finding = now.told;
-        let Some(SlotFinding::Refused(refused)) = slot_finding else { return };
+        let Some(SlotFinding::Refused(refused)) = now.told else { return };
         let SlotLimits { floor, inbox, self_share, .. } = now.limits;
         // If the clock was set back, the model gives no bound on the unspent streams, so nothing is checked.
         let RefusedNew { introducer, most_unspent: Some(max_unspent), .. } = refused else {

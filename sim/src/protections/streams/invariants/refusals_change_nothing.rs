@@ -22,7 +22,6 @@ impl RefusalsChangeNothing {
         findings: &mut Found,
     ) -> Option<&'static str> {
         let name = now.numbers.name(now.record());
-        // What a read of the record's file would return now.
         let image = now.view.visible_image(node, name);
         if image == RecordImage::Absent {
             findings.checked();
@@ -33,7 +32,6 @@ impl RefusalsChangeNothing {
             findings.skipped();
             return None;
         }
-        // The model identifies a transaction by the first 64 bits of its digest.
         let digest_word = DigestKey::word(&transaction.digest);
         let were_all_refused = *self.unrefused_arrivals.at(now.numbers.stream()) == 0;
         let is_only_arrival = now.arrivals(digest_word) == 1;

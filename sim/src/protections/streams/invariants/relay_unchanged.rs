@@ -77,7 +77,6 @@ impl Monitor for RelayUnchanged {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
-            // The transaction has been signed, and leaves its sender.
             Event::Seen(Observed::Exposed { message, transaction, .. }) => {
                 if let Some((_, burst)) = now.burst(*message)
                     && burst.route == Route::Search

@@ -95,8 +95,7 @@ impl Monitor for Slots {
         };
         let Some(slots) = now.slots.get(*node) else { return };
         // The slot model has already read this event, and `told` is what it found.
-        let slot_finding = now.told;
-        let mistake = match (slot_finding, event) {
+        let mistake = match (now.told, event) {
             // A new connection was not given the least used free slot.
             (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: emptier_slot }), _) => {
                 findings.checked();

@@ -67,7 +67,6 @@ impl Commits {
     }
 
     fn sample_unfinished_batches(&mut self, node: NodeId, now: &Now<'_>) {
-        // Counts the batch that is being written and the one that is gathering.
         let unfinished = now.batches.unfinished_count(node);
         self.unfinished_batches.raise_peak(unfinished.into());
     }

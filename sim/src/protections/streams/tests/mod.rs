@@ -2,8 +2,6 @@
 
 mod descriptions;
 mod generated_plans;
-#[cfg(test)]
 mod ledger;
-#[cfg(test)]
 mod metrics;
 mod swarm_levels;

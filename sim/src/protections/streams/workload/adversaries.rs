@@ -15,7 +15,6 @@ pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let count = draft.fault_count(&ADVERSARIES.replays, "replays");
     for mut dice in draft.occurrence_streams(&ADVERSARIES.replays, count, "replay") {
         let Some(recorded) = dice.pick(&recorded_bursts) else {
-            // There is nothing to replay. Warn that the key has no effect, and give the remedy.
             return draft.report_unused(&[ADVERSARIES.replays.path], "set load.bursts=20");
         };
         let uses_other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);

@@ -106,6 +106,7 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         loss_per_mille: 0,
         duplicate_per_mille: 0,
     };
+    // Close to the default machine profile of scenarios.
     let profile = Profile {
         disk: DiskProfile::Strict,
         disk_latency: DiskLatency {
@@ -129,8 +130,6 @@ fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
         seed: 1,
         schedule_seed: 1,
         crypto,
-        // Close to the default machine profile of scenarios.
-        // Only a minimal case has this field, which names the invariant that it violates.
         config: Entry::of(&Config { delegation_lifetime_ms: 86_400_000, quota: None, ..Config::default() }),
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 8, clock: ClockPlan::default(), role: None })

@@ -94,8 +94,6 @@ impl From<OwnFault> for FaultKind {
     }
 }
 
-// A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
-// testing, which may switch that kind off or multiply it by 3.
 /// Generates stalled handlers and slow processors. Each fault samples from its own random stream, `dice`.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&HANDLERS.stalls, "stalled-handler") {

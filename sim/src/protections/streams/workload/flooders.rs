@@ -91,7 +91,6 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
             }
         }
         let nodes = free_nodes.split_off(free_nodes.len().saturating_sub(party_size));
-        // Warn if the party got fewer nodes than requested.
         let remedy = if number == 0 { MORE_NODES } else { LARGER_PARTIES };
         draft.report_change(ADVERSARIES.party_slots.path, party_size, nodes.len(), remedy);
         party_size = party_size.saturating_mul(growth_factor);
@@ -106,7 +105,6 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
         "each party needs a hub as its victim, and nodes that are no spokes; set links.hubs={count} and links.spokes={spokes}{equal_sizes}, \
          or raise nodes"
     );
-    // Warn if there are fewer parties than requested.
     draft.report_adjustment(&ADVERSARIES.parties, count as usize, parties.len(), &remedy);
     parties
 }
@@ -118,7 +116,6 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
     let waves = starts_us.len() as u32;
     for (wave, at_us) in (0..).zip(starts_us) {
         if at_us >= draft.chaos_us {
-            // Warn that only the earlier waves were added.
             return draft.report_adjustment(&ADVERSARIES.flood_waves, waves, wave, LONGER_CHAOS);
         }
         for (node, node_index) in party.nodes.iter().zip(0u32..) {

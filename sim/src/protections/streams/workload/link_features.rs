@@ -63,8 +63,6 @@ pub struct ChunksPlan {
     pub tombstones: u32,
 }
 
-// A key is declared as `name = default, range`. The suffix `=> "kind" x 3` names its kind of fault in swarm
-// testing, which may switch that kind off or multiply it by 3.
 /// Samples the link features for the plan's configuration.
 pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
     let mut dice = draft.dice("peers", 0);

@@ -79,7 +79,6 @@ fn add_stall(draft: &mut Draft<'_>, mut dice: Dice, stalled: Stalled, count_key:
     // Start in the first half, so that the stalled messages arrive while there is still other traffic.
     let begin_us = draft.start_us(&mut dice, draft.chaos_us / 2 + 1, lasts_ms * 1_000);
     let span = draft.span_from(begin_us, lasts_ms);
-    // Reports if the stall was shortened to fit into the fault period.
     let span = draft.report_if_shortened(&SCENES.lasts_ms, lasts_ms, span);
     let class = any_class(&mut dice);
     // Each class is pinned to one of the link's channels.

@@ -161,7 +161,6 @@ pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
     }
     // A random node leaves in the first 90% of the fault period, and returns if there is time.
     let departures = draft.fault_count(&RING.leaves, "leaves");
-    // Each departure has its own random stream.
     for mut dice in draft.random_streams(departures, "leave") {
         // Only one of the two random nodes is needed.
         let (node, _) = draft.pair(&mut dice);

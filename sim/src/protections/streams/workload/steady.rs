@@ -26,7 +26,6 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
         if needs_links { choose_relay_count(draft, receiver, nodes.len(), accounts) } else { 0 };
     let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
     for relay in &relays {
-        // This links the relay to the receiver.
         draft.add_spoke(*relay, receiver);
     }
     // Record the traffic's lane and relays, so that faults can be aimed at them.

@@ -1,7 +1,5 @@
 //! Store acts: operator actions on a node's store, and external damage to it. An act identifies a record by
 //! stream and table, and is durable at once.
-//!
-//! This file also declares the scenario keys of the `[store]` section, whose faults `store_faults` generates.
 
 use super::rewrites::Rewrite;
 use crate::plan::script::{ClassName, TableName};

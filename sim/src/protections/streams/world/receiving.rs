@@ -134,7 +134,6 @@ impl StreamsWorld<'_> {
         }
         if !is_unlimited {
             let messages = u64::from(*messages);
-            // Record the mailbox's use for its gauge.
             self.sample(buffer_gauges::MAILBOX, node, messages);
         }
         has_room

@@ -75,7 +75,6 @@ impl Protection for TransportAlone {
         let plan = Arc::clone(&world.streams().plan);
         let action = &plan.actions[index as usize];
         let Act::Send(burst) = &action.act else { return };
-        // Schedule the next message of the burst, unless this is its last.
         world.schedule_repetition(index, ordinal, burst.count, burst.every_us);
         let from = action.node;
         let Burst { to, class, .. } = *burst;

@@ -82,7 +82,6 @@ impl Monitor for StalledClass {
 
     fn begin(&mut self, plan: &Plan) -> bool {
         self.bound_ns = bound::max_delay_ns(plan);
-        // The monitor receives events only if the plan has a stall.
         plan.faults.iter().any(|fault| Stall::of(plan, fault).is_some())
     }
 

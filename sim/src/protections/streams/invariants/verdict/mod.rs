@@ -115,7 +115,6 @@ impl Monitor for Verdict {
             Event::Seen(Observed::Arrived { node, life, wall, transaction, passage, .. }) => {
                 let arrival = Arrival {
                     sequence: transaction.sequence.0,
-                    // The model compares only the first 64 bits of digests.
                     digest_word: DigestKey::word(&transaction.digest),
                     spent: spent(transaction),
                     wall: *wall,

@@ -126,7 +126,6 @@ impl StreamsWorld<'_> {
         let node = action.node;
         let class = Class::Control;
         if !self.is_ready(node) {
-            // This event records that the attacker sent nothing.
             return self.record(&Event::ReplayMissed { node });
         }
         let payload = self.sign_flood_transaction(node, &Flood::one(node, class, party), ordinal);

@@ -157,7 +157,6 @@ impl StreamsWorld<'_> {
         // The repetitions share one sequence, so `copy` tells their frames apart.
         let name =
             FrameName { origin: node, destination: to, class, sequence: FRAME_SEQUENCE, copy: ordinal };
-        // The tag is the simulator's metadata about the frame, which the engine never sees.
         let mut tag = FrameTag { attack: Some(action.id), ..FrameTag::new(name, self.now()) };
         let RunState { plan, hostile_peers, nodes, sending, audit, .. } = self.streams_mut();
         let peer = hostile_peers

@@ -41,8 +41,7 @@ impl StreamsWorld<'_> {
         let account = self.account_of(node);
         let mut mail_by_digest: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
         // The node looks for carriers among the ring members that it knows itself.
-        let viewer = node;
-        let carriers = self.carriers(viewer, node, |carrier| self.can_fetch_from(node, carrier));
+        let carriers = self.carriers(node, node, |carrier| self.can_fetch_from(node, carrier));
         // Mail is stored on the first three carriers, unless an injected bug lowers that number.
         let max_copies = copies(self.streams().bugs);
         for carrier in carriers.take(max_copies).collect::<Vec<_>>() {

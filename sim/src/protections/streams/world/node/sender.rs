@@ -151,7 +151,6 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     let origin =
         process.plan.extra_accounts.get(message).map_or(account, |extra| extra.did(process.plan.seed));
     let class = burst_of(&process.plan, message).class;
-    // An auditor reports a mismatch as a violation. It is selected if the run checks its invariant.
     if process.verification_auditor.is_selected() {
         uncounted(|| check_signed(&draft, signed.transaction(), &process.verification_auditor));
     }
