@@ -164,9 +164,9 @@ fn move_crashes_before_case_counts(outcome: &mut Outcome) {
 
 #[cfg(test)]
 mod tests {
+    use crate::protections::streams::NamespacePlan;
     use crate::protections::streams::event::transaction::Passage;
     use crate::protections::streams::invariants::fake::{HONEST, Ledger, transaction};
-    use crate::protections::streams::{Config, NamespacePlan};
     use groundhog_engine::streams::window::VerdictKind;
 
     const ORIGIN: u16 = 1;
@@ -177,12 +177,10 @@ mod tests {
     /// Counts the violations of `streams/at-most-once` if one transaction is dispatched twice. Each element
     /// is the connection whose in-memory window admits it, or `None` for the durable window.
     fn violations(links: [Option<u32>; 2]) -> usize {
-        let mut plan = Ledger::plan();
         // Traffic can be link-local only if the plan has a namespace.
-        plan.config.change(|config: &mut Config| {
+        let mut ledger = Ledger::configured("streams/at-most-once", |config| {
             config.links.namespace = Some(NamespacePlan { delegates_message_limit: false })
         });
-        let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
             let sent = transaction(ORIGIN, DESTINATION, SEQUENCE, DIGEST_TAG);
             ledger.arrived_and_judged(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);

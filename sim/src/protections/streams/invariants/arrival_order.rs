@@ -111,10 +111,10 @@ impl Monitor for ArrivalOrder {
 mod tests {
     use super::*;
     use crate::ledger::loss::LossCause;
+    use crate::protections::streams::ReferencesPlan;
     use crate::protections::streams::invariants::fake::{
         DIGEST_TAG, HONEST, Ledger, RECEIVER, SENDER, message, transaction,
     };
-    use crate::protections::streams::{Config, ReferencesPlan};
     use crate::units::Life;
     use groundhog_engine::streams::Introducer;
     use groundhog_engine::units::WallMs;
@@ -122,12 +122,10 @@ mod tests {
     /// Delivers three frames of a lane in order, drops those in `lost`, and admits the messages in `order`.
     /// Returns the number of violations.
     fn violations(lost: &[u32], order: &[u32]) -> usize {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| {
+        let mut ledger = Ledger::configured(ArrivalOrder::ID, |config| {
             // Enable the invariant. The sizes of the two reference tables do not matter.
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
-        let mut ledger = Ledger::checking(ArrivalOrder::ID, plan);
         let to = NodeId(RECEIVER);
 
         for ordinal in 0..3 {

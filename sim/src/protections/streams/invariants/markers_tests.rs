@@ -89,8 +89,7 @@ fn violations_of_short_lived_stream(clock_ms: u64, admits_again: bool, later_bat
         ledger.arrived_and_judged(RECEIVER, &long_lived, HONEST, VerdictKind::First);
     }
     (1..=later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
-    let image =
-        Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+    let image = Image::ShortLived { generation: 1, sequences_and_tags: vec![(1, 1)] };
     ledger.view.set_visible(RECEIVER, record_of(&short_lived(SENDER, RECEIVER, 1)), image, Marker::Missing);
     ledger.crashed_without_restart(RECEIVER, Death::Power);
     ledger.finish().len()

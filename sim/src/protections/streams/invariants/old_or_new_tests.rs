@@ -100,8 +100,7 @@ fn a_record_may_disappear_only_after_it_is_spent() {
 #[test]
 fn a_spent_record_may_remain_but_must_be_complete() {
     // The power failure can undo the removal of a retired record.
-    let old_window =
-        Image::ShortLived { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+    let old_window = Image::ShortLived { generation: 4, sequences_and_tags: vec![(1, 1)] };
     let if_complete = violations_of_short_lived_stream(JUST_SPENT_MS, &[], old_window);
     assert_eq!(if_complete, Vec::<String>::new());
     let if_torn = violations_of_short_lived_stream(JUST_SPENT_MS, &[], Image::Torn);
@@ -111,8 +110,7 @@ fn a_spent_record_may_remain_but_must_be_complete() {
 #[test]
 fn a_stream_may_start_again_only_after_it_is_spent() {
     // Sequence 9 is admitted into a new window, which has forgotten sequence 1.
-    let new_window =
-        || Image::ShortLived { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
+    let new_window = || Image::ShortLived { generation: 5, sequences_and_tags: vec![(9, 9)] };
     let when_spent = violations_of_short_lived_stream(JUST_SPENT_MS, &[9], new_window());
     assert_eq!(when_spent, Vec::<String>::new());
     let too_early = violations_of_short_lived_stream(NOT_YET_SPENT_MS, &[9], new_window());
@@ -128,8 +126,7 @@ fn a_late_answer_binds_the_record_unless_the_stream_may_have_started_again() {
         ledger.receiver_reads_clock_ms(clock_ms);
         ledger.arrived_and_judged(RECEIVER, &long_lived(9), HONEST, VerdictKind::First);
         ledger.answered(RECEIVER, &late, HONEST, Answer::Verdict(VerdictKind::Replay));
-        let without_late =
-            Image::ShortLived { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
+        let without_late = Image::ShortLived { generation: 5, sequences_and_tags: vec![(9, 9)] };
         ledger.view.set_durable(RECEIVER, record_of(&late), without_late);
         ledger.crashed(RECEIVER, Death::Power);
         assert_eq!(ledger.finish().len(), violations, "{clock_ms}");

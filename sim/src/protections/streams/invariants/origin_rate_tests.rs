@@ -14,9 +14,7 @@ const LIMITS: Quota =
     Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
 
 fn ledger(quota: Option<Quota>) -> Ledger {
-    let mut plan = Ledger::plan();
-    plan.config.change(|config: &mut Config| config.quota = quota);
-    Ledger::checking(OriginRate::ID, plan)
+    Ledger::configured(OriginRate::ID, |config| config.quota = quota)
 }
 
 /// A transaction that is not mail arrives, is admitted and is dispatched.

@@ -42,10 +42,10 @@ impl Monitor for Quota {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protections::streams;
     use crate::protections::streams::invariants::fake::{
         Admission, Ledger, OTHER_SENDER, RECEIVER, SENDER, stream,
     };
-    use crate::protections::streams::{self, Config};
     use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
     use groundhog_engine::internal::host::observe::CommitEvent;
     use groundhog_engine::internal::streams::events::Decision;
@@ -59,13 +59,8 @@ mod tests {
 
     /// A fake ledger that checks this invariant, after the receiver has opened its store.
     fn ledger(quota: Option<streams::Quota>) -> Ledger {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| config.quota = quota);
-        let mut ledger = Ledger::checking(Quota::ID, plan);
-        ledger.commit_reported(
-            RECEIVER,
-            CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) },
-        );
+        let mut ledger = Ledger::configured(Quota::ID, |config| config.quota = quota);
+        ledger.opened_empty_store(RECEIVER, BatchNumber(1));
         ledger
     }
 
@@ -172,10 +167,7 @@ mod tests {
             // Call 0 is admitted in this batch. Call 1 ends while the batch is in flight, so it waits for it
             // too.
             report_charge(&mut ledger, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
-            ledger.engine_reported(
-                RECEIVER,
-                Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 }.report(),
-            );
+            ledger.admitted(Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 });
             ledger
                 .commit_reported(RECEIVER, CommitEvent::BatchClosed { batch, records: &[], transitions: 1 });
             report_charge(&mut ledger, 1, &stream(SENDER, RECEIVER), 0, CHARGED);
@@ -209,8 +201,7 @@ mod tests {
             // The two charges have used up the burst. Opening the store again simulates a restart, after
             // which two more charges must succeed.
             let next_batch = BatchNumber(2 + boot);
-            restarted
-                .commit_reported(RECEIVER, CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch });
+            restarted.opened_empty_store(RECEIVER, next_batch);
         }
         assert_eq!(restarted.finish(), Vec::<String>::new());
     }

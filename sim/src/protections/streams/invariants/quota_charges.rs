@@ -84,7 +84,6 @@ impl Monitor for QuotaCharges {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::Config;
     use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, SENDER, first_admission, stream};
     use crate::protections::streams::model::specified;
     use groundhog_engine::host::observe::TransitionNumber;
@@ -93,9 +92,7 @@ mod tests {
     /// The violations of admitting 10 bytes of data, whose message limit is not delegated. `charged` is the
     /// number of bytes and the limit that the engine reports, or `None` if it reports no charge.
     fn violations_of_charge(charged: Option<(u64, MessageLimit)>) -> Vec<String> {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| config.quota = Some(specified::QUOTA));
-        let mut ledger = Ledger::checking(QuotaCharges::ID, plan);
+        let mut ledger = Ledger::configured(QuotaCharges::ID, |config| config.quota = Some(specified::QUOTA));
         let stream = stream(SENDER, RECEIVER);
         ledger.observe(RECEIVER, &DueCharge { payer: stream, data_bytes: 10, limit: MessageLimit::Enforced });
         if let Some((data_bytes, limit)) = charged {

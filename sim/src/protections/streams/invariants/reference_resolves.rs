@@ -93,18 +93,16 @@ impl Monitor for ReferenceResolves {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protections::streams::ReferencesPlan;
     use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, message};
-    use crate::protections::streams::{Config, ReferencesPlan};
     use groundhog_engine::streams::key::Class;
 
     /// Counts the violations if a frame arrives after `transit_ms` and is dropped for an unknown reference
     /// `waited_ms` later.
     fn violations_after_miss(copy: u32, transit_ms: u64, waited_ms: u64) -> usize {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| {
+        let mut ledger = Ledger::configured(ReferenceResolves::ID, |config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
-        let mut ledger = Ledger::checking(ReferenceResolves::ID, plan);
         let frame = FrameNumber(7);
         let message = Some(message(0));
         let to = NodeId(RECEIVER);

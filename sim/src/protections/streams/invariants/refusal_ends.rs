@@ -51,7 +51,6 @@ impl Monitor for RefusalEnds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::Config;
     use crate::protections::streams::event::transaction::{Answer, Transaction};
     use crate::protections::streams::invariants::available::CAPACITY;
     use crate::protections::streams::invariants::fake::{
@@ -71,9 +70,7 @@ mod tests {
     const NEW_ORIGIN: u16 = 5;
 
     fn ledger_with_slots(limits: SlotLimits) -> Ledger {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| config.slots = Some(limits));
-        Ledger::checking(RefusalEnds::ID, plan)
+        Ledger::configured(RefusalEnds::ID, |config| config.slots = Some(limits))
     }
 
     fn one_slot_with_a_floor_of(floor: u32) -> Ledger {

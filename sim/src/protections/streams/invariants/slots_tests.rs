@@ -3,7 +3,6 @@
 //! The receiver has three slots, and each origin starts one stream.
 
 use super::*;
-use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, RETRANSMITTED, SENDER, short_lived};
@@ -25,11 +24,9 @@ fn ledger_with_pool(pool: u32) -> Ledger {
 }
 
 fn ledger_with(floor: u32, pool: u32) -> Ledger {
-    let mut plan = Ledger::plan();
-    plan.config.change(|config: &mut Config| {
+    Ledger::configured(Slots::ID, |config| {
         config.slots = Some(SlotLimits { slots: 3, floor, pool, inbox: 1, self_share: 1 })
-    });
-    Ledger::checking(Slots::ID, plan)
+    })
 }
 
 /// The first transaction from `origin` arrives through `introducer` and gets `answer`. It has sequence 1, and

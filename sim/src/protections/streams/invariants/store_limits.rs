@@ -203,8 +203,6 @@ impl Monitor for StoreLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Entry;
-    use crate::protections::streams::Config;
     use crate::protections::streams::invariants::fake::{
         HONEST, Image, Ledger, Marker, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, record, record_of,
         sender_record, short_lived,
@@ -231,9 +229,7 @@ mod tests {
 
     #[test]
     fn one_table_may_not_use_the_room_of_the_other() {
-        let mut plan = Ledger::plan();
-        plan.config = Entry::of(&Config { stream_capacity: 1, ..plan.config.read_validated() });
-        let mut ledger = Ledger::checking(StoreLimits::ID, plan);
+        let mut ledger = Ledger::configured(StoreLimits::ID, |config| config.stream_capacity = 1);
         ledger.restarted(RECEIVER);
         for peer in [1, 2] {
             let lease = Image::Lease { generation: 1, ends: (RECEIVER, peer), lease_end: 63 };
@@ -274,7 +270,7 @@ mod tests {
             RECEIVER,
             record_of(&short_lived(SENDER, RECEIVER, 1)),
             // The window holds sequence 1, with the digest that `short_lived` derives from the tag 1.
-            Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] },
+            Image::ShortLived { generation: 1, sequences_and_tags: vec![(1, 1)] },
         );
         // The monitor notes which records exist when the node becomes ready, so restart it.
         ledger.restarted(RECEIVER);

@@ -40,7 +40,6 @@ impl Monitor for StoreRequired {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::Config;
     use crate::protections::streams::invariants::fake::{DIGEST_TAG, HONEST, Ledger, SENDER, transaction};
 
     #[test]
@@ -49,11 +48,9 @@ mod tests {
         let without_store = 3;
         let violations = |node, answer| {
             // Returns the number of violations if `node` gives `answer` to one ordinary transaction.
-            let mut plan = Ledger::plan();
-            plan.config.change(|config: &mut Config| {
+            let mut ledger = Ledger::configured(StoreRequired::ID, |config| {
                 config.options.nodes_without_store = [NodeId(without_store)].into()
             });
-            let mut ledger = Ledger::checking(StoreRequired::ID, plan);
             ledger.answered(node, &transaction(SENDER, node, 0, DIGEST_TAG), HONEST, answer);
             ledger.finish().len()
         };

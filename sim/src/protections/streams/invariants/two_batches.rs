@@ -101,36 +101,21 @@ mod tests {
         ledger.engine_reported(RECEIVER, first_admission());
         ledger.batch_closed(RECEIVER, BatchNumber(1));
         // Batch 2 gathers while batch 1 is in flight.
-        ledger.engine_reported(
-            RECEIVER,
-            Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report(),
-        );
+        ledger.admitted(Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 });
         ledger.batch_durable(RECEIVER, BatchNumber(1));
         // Batch 2 has not closed yet, so it can take another transition.
-        ledger.engine_reported(
-            RECEIVER,
-            Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 }.report(),
-        );
+        ledger.admitted(Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 });
         ledger.batch_closed(RECEIVER, BatchNumber(2));
         // Batch 3 gathers while batch 2 is in flight.
-        ledger.engine_reported(
-            RECEIVER,
-            Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 }.report(),
-        );
+        ledger.admitted(Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 });
         // The failure of batch 2 also rolls back batch 3, so it undoes transitions 1 to 3. Batch 4 is next.
         let undone_transitions = 3;
         ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
-        ledger.engine_reported(
-            RECEIVER,
-            Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 }.report(),
-        );
+        ledger.admitted(Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 });
         ledger.batch_closed(RECEIVER, BatchNumber(4));
         // After a restart, no batch is in flight, so the unfinished batch 4 may gather and close again.
         ledger.restarted(RECEIVER);
-        ledger.engine_reported(
-            RECEIVER,
-            Admission { transition: 0, sequence: 6, digest_tag: 1, batch: 4 }.report(),
-        );
+        ledger.admitted(Admission { transition: 0, sequence: 6, digest_tag: 1, batch: 4 });
         ledger.batch_closed(RECEIVER, BatchNumber(4));
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
@@ -150,10 +135,7 @@ mod tests {
     fn only_one_batch_may_gather() {
         let mut two_gather = ledger();
         two_gather.engine_reported(RECEIVER, first_admission());
-        two_gather.engine_reported(
-            RECEIVER,
-            Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report(),
-        );
+        two_gather.admitted(Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 });
         assert_eq!(
             two_gather.finish(),
             ["node 3 put transition 1 into batch 2 out of turn: batch 1 was not finished"]

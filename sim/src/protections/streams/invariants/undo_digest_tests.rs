@@ -1,10 +1,10 @@
 //! Tests of `commit/undo-digest`.
 
 use super::*;
+use crate::protections::streams::Quota;
 use crate::protections::streams::invariants::fake::{
     Image, Ledger, RECEIVER, SENDER, receiver_record, sender_record, stream,
 };
-use crate::protections::streams::{Config, Quota};
 use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
 use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
@@ -64,9 +64,7 @@ fn tables_must_match_the_durable_records_after_a_rollback() {
 fn a_rollback_must_keep_the_charges_of_released_results() {
     let limits = Quota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 1 };
     for (is_kept, expected_violations) in [(true, 0), (false, 1)] {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut Config| config.quota = Some(limits));
-        let mut ledger = Ledger::checking(UndoDigest::ID, plan);
+        let mut ledger = Ledger::configured(UndoDigest::ID, |config| config.quota = Some(limits));
         let transition = TransitionNumber(0);
         let stream = stream(SENDER, RECEIVER);
         let at = MonotonicNs(5);
@@ -123,10 +121,7 @@ fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
             }
         }
         ledger.view.set_durable(RECEIVER, record, Image::Generation(generation));
-        ledger.commit_reported(
-            RECEIVER,
-            CommitEvent::BatchFailed { batch: BatchNumber(3), undone: 1, state_digest: [0; 32] },
-        );
+        ledger.batch_failed(RECEIVER, BatchNumber(3), 1);
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {generation} is visible");
     }
 }

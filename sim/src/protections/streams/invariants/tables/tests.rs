@@ -4,7 +4,6 @@
 //! `self_share` limits their number.
 
 use super::*;
-use crate::protections::streams::Config;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{
     HONEST, Image, Ledger, OTHER_SENDER, RECEIVER, Reservation, SENDER, SHORT_LIVED_SPENT_MS, record_of,
@@ -51,14 +50,10 @@ fn reserve_within_lease(ledger: &mut Ledger, transition: u64, sequence: u64) {
 
 /// The receiver has opened an empty store.
 fn opened(self_share: u32) -> Ledger {
-    let mut plan = Ledger::plan();
-    plan.config
-        .change(|config: &mut Config| config.slots = Some(SlotLimits { self_share, ..config.slot_limits() }));
-    let mut ledger = Ledger::checking(Tables::ID, plan);
-    ledger.commit_reported(
-        RECEIVER,
-        CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) },
-    );
+    let mut ledger = Ledger::configured(Tables::ID, |config| {
+        config.slots = Some(SlotLimits { self_share, ..config.slot_limits() })
+    });
+    ledger.opened_empty_store(RECEIVER, BatchNumber(1));
     ledger
 }
 

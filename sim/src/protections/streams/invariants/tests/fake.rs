@@ -104,6 +104,13 @@ impl Ledger {
         }
     }
 
+    /// Like [`Self::checking`], with [`Self::plan`] after `change` has been applied to its settings.
+    pub fn configured(id: &str, change: impl FnOnce(&mut Config)) -> Self {
+        let mut plan = Self::plan();
+        plan.config.change(change);
+        Self::checking(id, plan)
+    }
+
     /// The node's current boot, counted from 0.
     pub fn life(&self, node: u16) -> Life {
         Life(self.boots.get(&node).copied().unwrap_or(0))

@@ -3,7 +3,7 @@
 //! Each event is stamped with its node's current boot (`life`).
 
 use super::Ledger;
-use super::values::{RECEIVER, RETRANSMITTED, Reservation, SENDER, message, record_of, transaction};
+use super::values::*;
 use crate::plan::DiskOperation;
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
 use crate::protections::streams::event::{Event, Observed, Report, World};
@@ -176,6 +176,16 @@ impl Ledger {
     /// Records a report of the node's store or group commit.
     pub fn commit_reported(&mut self, node: u16, event: CommitEvent<'_>) {
         self.engine_reported(node, Report::Commit(event));
+    }
+
+    /// The node opens a store without records.
+    pub fn opened_empty_store(&mut self, node: u16, next_batch: BatchNumber) {
+        self.commit_reported(node, CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch });
+    }
+
+    /// The engine of [`RECEIVER`] admits a transaction.
+    pub fn admitted(&mut self, admission: Admission) {
+        self.engine_reported(RECEIVER, admission.report());
     }
 
     /// The engine of [`SENDER`] reserves a sequence.

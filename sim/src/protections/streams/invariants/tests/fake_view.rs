@@ -56,8 +56,8 @@ pub enum Image {
     Lease { generation: u64, ends: Ends, lease_end: u64 },
     /// A receiver's window: sequences with the tags of their digests. Never spent.
     Window { generation: u64, ends: Ends, sequences_and_tags: Vec<(u64, u8)> },
-    /// Like `Window`, but for the control stream, and spent after [`SHORT_LIVED_SPENT_MS`].
-    ShortLived { generation: u64, ends: Ends, sequences_and_tags: Vec<(u64, u8)> },
+    /// Like [`Self::window`], but for the control stream, and spent after [`SHORT_LIVED_SPENT_MS`].
+    ShortLived { generation: u64, sequences_and_tags: Vec<(u64, u8)> },
 }
 
 impl Image {
@@ -82,8 +82,9 @@ impl Image {
             Image::Window { generation, ends, sequences_and_tags } => {
                 (*generation, encode_window(*ends, Class::Application, u64::MAX, sequences_and_tags))
             }
-            Image::ShortLived { generation, ends, sequences_and_tags } => {
-                (*generation, encode_window(*ends, Class::Control, SHORT_LIVED_SPENT_MS, sequences_and_tags))
+            Image::ShortLived { generation, sequences_and_tags } => {
+                let ends = (SENDER, RECEIVER);
+                (*generation, encode_window(ends, Class::Control, SHORT_LIVED_SPENT_MS, sequences_and_tags))
             }
         };
         RecordImage::Whole { generation, value }

@@ -278,7 +278,7 @@ fn a_restored_stream_keeps_its_spent_time() {
         ledger.view.set_durable(
             RECEIVER,
             record_of(&stored),
-            Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
+            Image::ShortLived { generation: 1, sequences_and_tags: vec![(5, 5)] },
         );
         ledger.arrived_at(RECEIVER, WallMs(clock_ms), &stored, RETRANSMITTED);
         ledger.answered(RECEIVER, &stored, RETRANSMITTED, Answer::Verdict(verdict));

@@ -42,13 +42,8 @@ fn intended_sends() -> Vec<Event<'static>> {
 /// A sender gets a sequence number, or a refusal.
 fn reservations() -> Vec<Event<'static>> {
     let reserve = |message: Option<MessageId>, node, life, answer, refusal| {
-        Event::Seen(Observed::ReserveAnswered {
-            message: message.expect("a reservation belongs to a message"),
-            node,
-            life,
-            answer,
-            refusal,
-        })
+        let message = message.expect("a reservation belongs to a message");
+        Event::Seen(Observed::ReserveAnswered { message, node, life, answer, refusal })
     };
     vec![
         reserve(MESSAGE, NODE, BOOT, Some(Sequence(0)), None),
