@@ -12,7 +12,6 @@ use crate::plan::FaultKind;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::stalls::Stall;
-use crate::sorted::SortedSet;
 use crate::units::REPLAYED;
 
 /// A bit set of conditions at one node.

@@ -18,7 +18,6 @@ mod windows;
 use super::invariants::prelude::*;
 use super::model::batches::BatchPhase;
 use crate::invariants::Point;
-use crate::plan::Death;
 #[cfg(test)]
 pub use single_events::DELEGATION_EXPIRED;
 

@@ -4,7 +4,7 @@
 //! a kind of crash, a table (sender or receiver) and a phase has its own point, to show that crashes strike
 //! every step of a commit. A crash reaches the points of every batch that it interrupts.
 
-use crate::plan::{ClockFault, Death, FaultKind};
+use crate::plan::{ClockFault, FaultKind};
 use crate::protections::streams::invariants::prelude::*;
 
 /// The membership and clock history of one node.

@@ -3,7 +3,6 @@
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::refusals::CAPACITY;
-use crate::sorted::SortedMap;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cause {

@@ -4,8 +4,7 @@ use crate::protections::streams::event::Freed;
 use crate::protections::streams::event::link::CHUNK_COMPLETES;
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::internal::streams::events::{CustodyChange, CustodyStall};
-use groundhog_engine::streams::slots::CapacityLimit;
+use groundhog_engine::internal::streams::events::CustodyStall;
 
 /// The `reason` in `Observed::Unverified` if a delegation has expired by the verifier's clock.
 pub const DELEGATION_EXPIRED: &str = "delegation-expired";

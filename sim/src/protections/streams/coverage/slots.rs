@@ -1,7 +1,6 @@
 //! Coverage points for slot charges and the eviction of quota records.
 
 use crate::protections::streams::invariants::prelude::*;
-use crate::sorted::SortedSet;
 
 /// The slot and quota usage of one node.
 #[derive(Default)]

@@ -3,7 +3,6 @@
 //! An act may have no effect, so it counts only when its node reports the expected effect.
 
 use crate::protections::streams::invariants::prelude::*;
-use crate::sorted::SortedSet;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::internal::streams::events::CustodyStall;
 

@@ -7,9 +7,6 @@ use super::*;
 use crate::plan::{Fault, When};
 use crate::protections::streams::invariants::fake::{Ledger, record, transaction};
 use crate::protections::streams::{OwnFault, RecordOf};
-use crate::units::FaultId;
-use groundhog_engine::host::observe::TransitionNumber;
-use groundhog_engine::streams::key::Class;
 
 const SENDER: u16 = 1;
 const RECEIVER: u16 = 3;

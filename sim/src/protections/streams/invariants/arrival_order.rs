@@ -110,14 +110,8 @@ impl Monitor for ArrivalOrder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::loss::LossCause;
     use crate::protections::streams::ReferencesPlan;
-    use crate::protections::streams::invariants::fake::{
-        DIGEST_TAG, HONEST, Ledger, RECEIVER, SENDER, message, transaction,
-    };
-    use crate::units::Life;
-    use groundhog_engine::streams::Introducer;
-    use groundhog_engine::units::WallMs;
+    use crate::protections::streams::invariants::fake::*;
 
     /// Delivers three frames of a lane in order, drops those in `lost`, and admits the messages in `order`.
     /// Returns the number of violations.

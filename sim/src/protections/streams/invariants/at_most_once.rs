@@ -9,7 +9,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{Effect, FileId};
+use crate::invariants::Effect;
 use crate::protections::streams::model::stored_records::record_refuses;
 use std::mem::replace;
 
@@ -162,12 +162,7 @@ impl Monitor for AtMostOnce {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::EffectCause;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, sample_transaction, transaction,
-    };
-    use groundhog_engine::streams::key::Class;
-    use groundhog_engine::units::WallMs;
+    use crate::protections::streams::invariants::fake::*;
 
     /// Dispatches a transaction twice, with a restart and arrivals at the clock readings `clocks_ms` in between.
     /// Returns `(violations, deviations)`.

@@ -6,8 +6,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::{Flood, Forgery};
-use crate::sorted::SortedMap;
-use groundhog_engine::identity::Did;
 
 /// Checks each arrival against the accounts that send only forgeries.
 #[derive(Default)]
@@ -78,9 +76,7 @@ impl Monitor for Authentic {
 mod tests {
     use super::*;
     use crate::plan::Action;
-    use crate::protections::streams::invariants::fake::{
-        Ledger, RECEIVER, RETRANSMITTED, SENDER, first_transaction,
-    };
+    use crate::protections::streams::invariants::fake::*;
     use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
     use crate::units::ActionId;
 

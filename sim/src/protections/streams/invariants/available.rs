@@ -11,11 +11,9 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::EffectKind;
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::model::fair_claim::fair_share;
 use crate::protections::streams::model::stores::changed_record;
-use crate::sorted::SortedSet;
 
 pub use crate::protections::streams::model::refusals::{CAPACITY, FORGOTTEN, SPENT, UNAVAILABLE};
 
@@ -198,10 +196,7 @@ mod tests {
     use super::*;
     use groundhog_engine::streams::slots::DEFAULT_SUCCESSORS;
 
-    use crate::invariants::StoreUse;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Ledger, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, short_lived, with_sequence,
-    };
+    use crate::protections::streams::invariants::fake::*;
 
     const SLOTS: SlotLimits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
 

@@ -4,8 +4,6 @@
 
 use super::available::UNAVAILABLE;
 use super::prelude::*;
-use crate::invariants::{EffectKind, FileId};
-use crate::plan::DiskOperation;
 use crate::protections::streams::model::stores::BadRecord;
 
 /// The state of one node.

@@ -3,12 +3,7 @@
 //! No node is ready before the first call of `crashed` or `restarted`, which also boot it.
 
 use super::*;
-use crate::invariants::EffectCause;
-use crate::plan::Death;
-use crate::protections::streams::invariants::fake::{
-    DIGEST_TAG, HONEST, Image, Ledger, Marker, OTHER_SENDER, RECEIVER, SENDER, receiver_record, transaction,
-    with_sequence,
-};
+use crate::protections::streams::invariants::fake::*;
 
 fn ledger() -> Ledger {
     Ledger::checking(BadRecords::ID, Ledger::plan())

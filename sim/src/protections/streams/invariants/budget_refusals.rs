@@ -5,7 +5,7 @@
 //! durable, it measures that size.
 
 use super::prelude::*;
-use crate::invariants::{FileId, FileVersion};
+use crate::invariants::FileVersion;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
 /// What is needed to judge the next batch of one incarnation.
@@ -103,9 +103,7 @@ impl BudgetRefusals {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::cost::Cost;
-    use crate::protections::streams::invariants::fake::{
-        Ledger, RECEIVER, SENDER, first_admission, receiver_record,
-    };
+    use crate::protections::streams::invariants::fake::*;
     use crate::protections::streams::model::store_budget::OpenedWithBudget;
     use groundhog_engine::host::observe::Step;
 

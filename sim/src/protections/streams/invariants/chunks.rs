@@ -126,12 +126,8 @@ impl Monitor for Chunks {
 mod tests {
     use super::*;
     use crate::plan::LinkPlan;
-    use crate::protections::streams::event::transaction::Passage;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Ledger, OTHER_SENDER, RECEIVER, SENDER, message, sample_transaction, transaction,
-    };
+    use crate::protections::streams::invariants::fake::*;
     use crate::protections::streams::{Config, NamespacePlan};
-    use crate::units::Life;
 
     const MAX_COST_BYTES: u64 = 5_000;
 

@@ -47,12 +47,7 @@ impl Monitor for Conservation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::event::World;
-    use crate::protections::streams::invariants::fake::{
-        Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
-    };
-    use crate::units::NodeId;
-    use groundhog_engine::streams::key::Class;
+    use crate::protections::streams::invariants::fake::*;
 
     fn intended(ledger: &mut Ledger, ordinal: u32) {
         let node = NodeId(SENDER);

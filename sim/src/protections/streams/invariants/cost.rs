@@ -10,11 +10,8 @@ use super::allowance::{Allowance, BatchSize};
 use super::budget_refusals::BudgetRefusals;
 use super::open_cost::OpenCost;
 use super::prelude::*;
-use crate::plan::DiskOperation;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
-use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
-use groundhog_engine::internal::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::window::Digest;
 use std::ops::Range;
 

@@ -1,10 +1,7 @@
 //! Tests of `commit/cost`.
 
 use super::*;
-use crate::protections::streams::invariants::fake::{
-    Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction,
-    receiver_record,
-};
+use crate::protections::streams::invariants::fake::*;
 use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
 
 fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {

@@ -4,12 +4,8 @@
 //! `ledger.view.counters`, and counts the violations.
 
 use super::*;
-use crate::plan::Death;
-use crate::protections::streams::event::World;
 use crate::protections::streams::invariants::fake::{HONEST, Ledger, RECEIVER, with_sequence};
-use crate::units::NodeId;
 use groundhog_engine::streams::quota::QuotaCounters;
-use groundhog_engine::streams::window::VerdictKind;
 
 /// Selects one counter.
 type Counter = fn(&mut EngineCounters) -> &mut u64;

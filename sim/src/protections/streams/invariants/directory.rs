@@ -10,11 +10,8 @@
 use super::excuses;
 use super::note::NoteCheck;
 use super::prelude::*;
-use crate::invariants::{FileId, FileVersion};
-use crate::plan::DiskOperation;
+use crate::invariants::FileVersion;
 use crate::protections::streams::OwnFault;
-use crate::sorted::SortedSet;
-use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 
 /// Without failures, a store is compared again once this many times its size has been written. Comparing
@@ -292,7 +289,6 @@ impl Monitor for Directory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::EffectCause;
     use crate::protections::streams::invariants::fake::{Image, Ledger, Marker, RECEIVER, record};
 
     /// Batch 1 writes record 1, and batch 2 fails. The directory is as batch 1 left it.

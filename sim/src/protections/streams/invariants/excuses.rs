@@ -10,7 +10,7 @@ use super::deviations::{
     TWO_ALLOCATORS, UNAVAILABLE_STREAM, UNREADABLE_RECORD,
 };
 use super::prelude::*;
-use crate::invariants::{Effect, EffectCause, FileId};
+use crate::invariants::Effect;
 
 /// The id of a tolerated deviation, if one applies.
 pub(super) type Excuse = Option<&'static str>;

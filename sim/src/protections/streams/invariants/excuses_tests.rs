@@ -6,12 +6,8 @@
 //! Transactions arrive as `RETRANSMITTED`, so that the checks of new, in-order traffic do not apply to them.
 
 use super::*;
-use crate::plan::Death;
 use crate::protections::streams::invariants::available::{Available, CAPACITY, UNAVAILABLE};
-use crate::protections::streams::invariants::fake::{
-    Image, Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, Reservation, SENDER, receiver_record,
-    sender_record, transaction,
-};
+use crate::protections::streams::invariants::fake::*;
 use EffectCause::{Backup, FlippedBit, LyingFlush, Operator, PowerFailure};
 
 const OTHER_RECEIVER: u16 = 4;

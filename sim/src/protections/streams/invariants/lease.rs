@@ -8,7 +8,6 @@
 
 use super::excuses;
 use super::prelude::*;
-use groundhog_engine::internal::streams::events::Decision;
 
 /// A stretch of a node's run without a restart or a failed batch.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -3,10 +3,7 @@
 //! Leases have the default length of 64 sequences, so the first one ends at sequence 63.
 
 use super::*;
-use crate::protections::streams::invariants::fake::{
-    Image, Ledger, RECEIVER, Reservation, SENDER, first_transaction, sender_record, transaction,
-    with_sequence,
-};
+use crate::protections::streams::invariants::fake::*;
 
 /// Reserves `sequence` under the first lease, which ends at 63, without a write.
 fn reserve_from_first_lease(ledger: &mut Ledger, sequence: u64) {

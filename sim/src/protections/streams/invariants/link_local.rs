@@ -60,10 +60,7 @@ impl Monitor for LinkLocal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::event::transaction::Passage;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Ledger, RECEIVER, RETRANSMITTED, sample_transaction,
-    };
+    use crate::protections::streams::invariants::fake::*;
     use VerdictKind::{First, Replay};
 
     /// Delivers one transaction once per element, over the connection with the given number and with the

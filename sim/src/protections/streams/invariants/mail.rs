@@ -10,7 +10,6 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::model::reference_custody::{Delivery, RecordState};
 
 /// The fewest carriers that must be asked to hold a mail: its holder and one other node. More are asked if

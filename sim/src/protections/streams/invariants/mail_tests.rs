@@ -6,12 +6,8 @@
 //! (`STORED`), or if it is gone for an acceptable reason.
 
 use super::*;
-use crate::plan::{ClockPlan, Death, NodePlan};
-use crate::protections::streams::event::transaction::Passage;
-use crate::protections::streams::invariants::fake::{
-    Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, receiver_record, sample_transaction,
-};
-use groundhog_engine::units::WallMs;
+use crate::plan::{ClockPlan, NodePlan};
+use crate::protections::streams::invariants::fake::*;
 
 /// Labels an arrival as coming from the relay inbox.
 const INBOX: Passage = Passage::FROM_INBOX;

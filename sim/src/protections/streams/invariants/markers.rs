@@ -13,7 +13,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{FileId, FileVersion};
+use crate::invariants::FileVersion;
 
 /// The epochs from a record being durable until its marker must be: one, for the next batch's directory
 /// flush.

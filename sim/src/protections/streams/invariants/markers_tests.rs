@@ -4,15 +4,7 @@
 //! so these tests use `First` and `Advance` interchangeably.
 
 use super::*;
-use crate::plan::{Death, DiskOperation};
-use crate::protections::streams::event::transaction::Transaction;
-use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, Marker, OTHER_SENDER, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, first_transaction,
-    receiver_record, record_of, short_lived, transaction,
-};
-use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::WallMs;
+use crate::protections::streams::invariants::fake::*;
 
 fn ledger() -> Ledger {
     Ledger::checking(Markers::ID, Ledger::plan())

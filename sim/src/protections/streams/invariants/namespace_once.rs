@@ -6,7 +6,6 @@
 
 use super::deviations::{ROLLED_BACK, TWO_ALLOCATORS};
 use super::prelude::*;
-use crate::invariants::{EffectCause, EffectKind};
 
 /// The file that holds the namespace's boot counter.
 const EPOCH_FILE: &str = "epoch";
@@ -69,7 +68,6 @@ impl Monitor for NamespaceOnce {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{Ledger, RECEIVER};
-    use crate::units::Life;
 
     /// A namespace receives the payload that all these tests use.
     #[derive(Clone, Copy)]

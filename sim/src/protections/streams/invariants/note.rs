@@ -4,8 +4,6 @@
 //! other invariants rarely notice either.
 
 use super::prelude::*;
-use crate::invariants::FileId;
-use crate::sorted::SortedSet;
 
 /// The names of the files that the note of one batch must list, and of those that it may list too.
 pub(super) struct NoteCheck {

@@ -14,7 +14,6 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{EffectKind, FileId};
 use crate::protections::streams::model::stored_records::record_refuses;
 
 /// The tolerated deviation for a transaction that is on disk although its batch was reported as failed.

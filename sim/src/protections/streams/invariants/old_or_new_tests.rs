@@ -1,11 +1,7 @@
 //! Tests of `streams/old-or-new`.
 
 use super::*;
-use crate::plan::Death;
-use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of, sender_record,
-    short_lived, with_sequence,
-};
+use crate::protections::streams::invariants::fake::*;
 
 /// The receiver dispatches sequences 1 and 2, and the batch of sequence 3 fails. It then loses power and
 /// is left with `image`. Returns the violations and the number of `failed-batch-landed` deviations.

@@ -1,8 +1,6 @@
 //! The part of `commit/cost` that checks the disk work of opening a store.
 
 use super::prelude::*;
-use crate::plan::DiskOperation;
-use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 
 /// An open that rewrites more records than this lists them as a range, which includes others.

@@ -7,9 +7,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
-use groundhog_engine::identity::Did;
 use groundhog_engine::streams::window::Digest;
-use rustc_hash::FxHashSet;
 
 const NS_PER_S: u128 = 1_000_000_000;
 

@@ -2,12 +2,7 @@
 
 use super::*;
 use crate::protections::streams::Config;
-use crate::protections::streams::event::transaction::Passage;
-use crate::protections::streams::invariants::fake::{
-    DIGEST_TAG, Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, SENDER, plan_of_a_burst, transaction,
-    with_sequence,
-};
-use groundhog_engine::streams::window::VerdictKind;
+use crate::protections::streams::invariants::fake::*;
 
 /// With `records: 1`, the quota table has token buckets for only one stream per class.
 const LIMITS: Quota =

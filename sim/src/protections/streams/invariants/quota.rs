@@ -43,13 +43,7 @@ impl Monitor for Quota {
 mod tests {
     use super::*;
     use crate::protections::streams;
-    use crate::protections::streams::invariants::fake::{
-        Admission, Ledger, OTHER_SENDER, RECEIVER, SENDER, stream,
-    };
-    use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
-    use groundhog_engine::internal::host::observe::CommitEvent;
-    use groundhog_engine::internal::streams::events::Decision;
-    use groundhog_engine::streams::key::StreamKey;
+    use crate::protections::streams::invariants::fake::*;
     use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
     use groundhog_engine::units::MonotonicNs;
 

@@ -7,7 +7,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;
-use groundhog_engine::internal::streams::events::Decision;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
 /// The monitor. Its state is one flag per node: whether the current admission has been charged.
@@ -86,7 +85,6 @@ mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, SENDER, first_admission, stream};
     use crate::protections::streams::model::specified;
-    use groundhog_engine::host::observe::TransitionNumber;
     use groundhog_engine::units::MonotonicNs;
 
     /// The violations of admitting 10 bytes of data, whose message limit is not delegated. `charged` is the

@@ -95,7 +95,6 @@ mod tests {
     use super::*;
     use crate::protections::streams::ReferencesPlan;
     use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, message};
-    use groundhog_engine::streams::key::Class;
 
     /// Counts the violations if a frame arrives after `transit_ms` and is dropped for an unknown reference
     /// `waited_ms` later.

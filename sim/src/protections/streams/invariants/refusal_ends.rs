@@ -51,14 +51,8 @@ impl Monitor for RefusalEnds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::event::transaction::{Answer, Transaction};
     use crate::protections::streams::invariants::available::CAPACITY;
-    use crate::protections::streams::invariants::fake::{
-        Ledger, RECEIVER, RETRANSMITTED, SHORT_LIVED_SPENT_MS, short_lived,
-    };
-    use groundhog_engine::streams::slots::SlotLimits;
-    use groundhog_engine::streams::window::VerdictKind;
-    use groundhog_engine::units::WallMs;
+    use crate::protections::streams::invariants::fake::*;
 
     // `short_lived(origin, destination, sequence)` is a transaction that is spent after
     // `SHORT_LIVED_SPENT_MS`.

@@ -67,11 +67,7 @@ impl Monitor for RefusalTrue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
-        short_lived, with_sequence,
-    };
-    use groundhog_engine::units::WallMs;
+    use crate::protections::streams::invariants::fake::*;
 
     /// The number of violations if sequence 7 gets `verdict` while a power failure could leave any of
     /// `images`.

@@ -82,9 +82,7 @@ impl Monitor for RefusalsChangeNothing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, receiver_record, with_sequence,
-    };
+    use crate::protections::streams::invariants::fake::*;
 
     /// What the stream admits before the refusal.
     const NEW_STREAM: Option<u8> = None;

@@ -6,7 +6,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
-use crate::sorted::SortedSet;
 
 /// Checks each dispatch, and each relay's store at restarts and at the end of the run.
 #[derive(Default)]
@@ -102,9 +101,7 @@ impl Monitor for RelayUnchanged {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, SENDER, plan_of_a_burst, receiver_record, sample_transaction, sender_record,
-    };
+    use crate::protections::streams::invariants::fake::*;
 
     const RELAY: u16 = 2;
 

@@ -11,7 +11,6 @@
 
 use super::excuses;
 use super::prelude::*;
-use groundhog_engine::host::observe::TransitionNumber;
 
 /// Checks the dependencies of each result against the versions that could survive a power failure.
 #[derive(Default)]
@@ -168,9 +167,7 @@ impl Monitor for Release {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{
-        Image, Ledger, RECEIVER, SENDER, first_admission, record, record_of, short_lived, stream,
-    };
+    use crate::protections::streams::invariants::fake::*;
 
     /// The violations if a result that depends on batch 5 is returned while a power failure could leave any
     /// of `images`. The fake `Ledger` feeds scripted events to the invariant, and `record(1)` is an arbitrary

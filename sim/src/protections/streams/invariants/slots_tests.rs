@@ -3,12 +3,7 @@
 //! The receiver has three slots, and each origin starts one stream.
 
 use super::*;
-use crate::protections::streams::event::Observed;
-use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, RETRANSMITTED, SENDER, short_lived};
-use crate::units::NodeId;
-use groundhog_engine::streams::slots::{SlotIndex, SlotLimits};
-use groundhog_engine::units::WallMs;
 
 fn slot(index: u16) -> SlotIndex {
     serde_json::from_value(index.into()).expect("a slot is a number")

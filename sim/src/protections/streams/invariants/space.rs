@@ -1,9 +1,7 @@
 //! Adapts `recovery/space` to streams, whose records expire when they are spent.
 
 use super::prelude::*;
-use crate::invariants::{Invariant, View};
-use crate::protections::streams::model::stored_records::read_record;
-use crate::sorted::SortedSet;
+use crate::invariants::Invariant;
 use crate::world::liveness::space::{Layout, SpaceCheck, StoreFacts};
 use std::ops::Range;
 

@@ -3,14 +3,7 @@
 //! Each test fills the receiver's custody, whose limit is 64 mails, and then admits or refuses one more mail.
 
 use super::*;
-use crate::invariants::EffectCause;
-use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
-use crate::protections::streams::invariants::fake::{
-    Image, Ledger, OTHER_SENDER, RECEIVER, SENDER, receiver_record, with_sequence,
-};
-use crate::protections::streams::model::lifespan::spent;
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::WallMs;
+use crate::protections::streams::invariants::fake::*;
 
 /// A `Passage` is the way by which a transaction reaches admission. Mail comes from the relay inbox.
 const INBOX: Passage = Passage::FROM_INBOX;

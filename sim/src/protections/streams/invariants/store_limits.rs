@@ -5,7 +5,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::invariants::{Effect, EffectCause, FileId, FileVersion};
+use crate::invariants::{Effect, FileVersion};
 use crate::protections::streams::model::specified::MAX_RECORD_BYTES;
 use crate::protections::streams::model::store_budget::MAX_FRAME_BYTES;
 
@@ -203,11 +203,7 @@ impl Monitor for StoreLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, Marker, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, record, record_of,
-        sender_record, short_lived,
-    };
-    use groundhog_engine::streams::window::VerdictKind;
+    use crate::protections::streams::invariants::fake::*;
 
     /// The violations if the store has this size at the end of the run.
     fn violations_at_size(bytes: u64, records: u64) -> Vec<String> {

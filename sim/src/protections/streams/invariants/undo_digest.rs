@@ -15,7 +15,6 @@ use crate::protections::streams::model::reference_quota::ReferenceQuota;
 use crate::protections::streams::model::stores::changed_record;
 use groundhog_engine::host::observe::NO_STATE_DIGEST;
 use groundhog_engine::identity::signing::sha256;
-use groundhog_engine::internal::streams::events::CustodyChange;
 
 /// The durable state of one node.
 #[derive(Default)]

@@ -2,11 +2,7 @@
 
 use super::*;
 use crate::protections::streams::Quota;
-use crate::protections::streams::invariants::fake::{
-    Image, Ledger, RECEIVER, SENDER, receiver_record, sender_record, stream,
-};
-use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
-use groundhog_engine::internal::streams::events::Decision;
+use crate::protections::streams::invariants::fake::*;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 use groundhog_engine::units::MonotonicNs;
 

@@ -5,7 +5,6 @@
 
 use super::*;
 use crate::metrics::Gauge;
-use std::collections::BTreeMap;
 
 pub const LARGEST_STORE: Gauge = Gauge::new("largest-store", "largest store", "bytes");
 pub const FULLEST_STORE: Gauge = Gauge::new("fullest-store", "fullest store", "records");

@@ -7,14 +7,9 @@ use super::mail::custody_change;
 use crate::ledger::causes::{Causes, Queue};
 use crate::ledger::spans::{Lifetime, Period, PeriodId, Site};
 use crate::metrics::CUSTODY_STALL;
-use crate::protections::streams::event::Observed;
-use crate::protections::streams::event::transaction::{MailGone, MailStep};
-use crate::protections::streams::model::lifespan::spent;
+use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::world::attacks::LOST_MAIL;
-use crate::sorted::SortedMap;
-use crate::units::{NodeId, SimTime};
 use groundhog_engine::streams::window::Digest;
-use groundhog_engine::units::WallMs;
 
 struct HeldMail {
     admitted_at: SimTime,

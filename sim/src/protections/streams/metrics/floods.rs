@@ -12,8 +12,6 @@ use crate::metrics::row_of_maxima;
 use crate::metrics::stored::LARGEST_FLOOD;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::reference_slots::RefusedNew;
-use crate::sorted::{SortedMap, SortedSet};
-use std::collections::BTreeMap;
 
 const COLUMNS: &[&str] = &[
     "streams opened",

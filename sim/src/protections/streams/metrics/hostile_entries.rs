@@ -1,12 +1,7 @@
 //! Tracks the streams that attackers hold in one node's table, to find the honest ones that they keep out.
 
 use crate::ledger::spans::PeriodId;
-use crate::sorted::SortedMap;
-use groundhog_engine::RecordName;
-use groundhog_engine::streams::Introducer;
-use groundhog_engine::streams::key::StreamKey;
-use groundhog_engine::streams::slots::CapacityLimit;
-use rustc_hash::{FxHashMap, FxHashSet};
+use crate::protections::streams::model::prelude::*;
 
 /// The part of a table that a new stream has found full.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

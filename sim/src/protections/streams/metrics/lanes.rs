@@ -8,7 +8,7 @@ use crate::figures::{Figure, LimitUse};
 use crate::metrics::Gauge;
 use crate::protections::streams::coverage::CoveragePoint;
 use crate::protections::streams::invariants::prelude::*;
-use crate::units::{FrameNumber, Lane as LaneNumber};
+use crate::units::Lane as LaneNumber;
 use groundhog_engine::streams::lanes::credit_frames;
 
 pub(crate) const BUSIEST_LANE: Gauge = Gauge::new("busiest-lane", "busiest lane", "frames");
@@ -77,9 +77,7 @@ impl Monitor for Lanes {
 mod tests {
     use super::*;
     use crate::ledger::LedgerOptions;
-    use crate::ledger::loss::LossCause;
     use crate::protections::streams::samples::{EMPTY_STORE, TestLedger, message, plan};
-    use groundhog_engine::streams::key::Class;
 
     const ORIGINAL: bool = false;
     const DUPLICATE: bool = true;

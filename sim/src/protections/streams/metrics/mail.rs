@@ -8,9 +8,8 @@ use super::*;
 use crate::figures::Span;
 use crate::metrics::stored::lower_bounds;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
-use crate::sorted::{SharedSort, SortedMap};
+use crate::sorted::SharedSort;
 use crate::words::counted;
-use std::collections::BTreeMap;
 
 struct OngoingStall {
     from: SimTime,

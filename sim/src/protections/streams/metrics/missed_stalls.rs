@@ -3,12 +3,8 @@
 use super::*;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::traffic;
-use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::{Action, MailAct};
-use crate::sorted::SortedMap;
-use crate::units::MessageId;
 use groundhog_engine::identity::delegation::CLOCK_TOLERANCE_MS;
-use groundhog_engine::units::WallMs;
 
 /// The errors of a verification that a wrong clock causes.
 const CLOCK_ERRORS: [&str; 4] = ["from-the-future", "expired", "delegation-not-yet", "delegation-expired"];

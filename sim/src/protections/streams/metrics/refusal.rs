@@ -3,13 +3,10 @@
 //! Events hold only the id of an error. A node therefore shows the instrument a [`Refused`] just before the event.
 
 use super::hostile_entries::Room;
-use crate::ledger::loss::LossCause;
 use crate::metrics::{Failure, OVER_BUDGET};
-use crate::units::MessageId;
-use groundhog_engine::host::disk::DiskErrorKind;
+use crate::protections::streams::model::prelude::*;
 use groundhog_engine::identity::delegation::DelegationError;
 use groundhog_engine::streams::inbox::WitnessError;
-use groundhog_engine::streams::key::{StreamKey, Table};
 use groundhog_engine::streams::node::ReceiveError;
 use groundhog_engine::streams::verify::VerifyError;
 use groundhog_engine::streams::{AdmitError, Refusal, ReserveError};

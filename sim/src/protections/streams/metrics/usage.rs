@@ -5,7 +5,6 @@
 
 use super::*;
 use crate::metrics::{Gauge, Metrics};
-use crate::sorted::SortedMap;
 use groundhog_engine::internal::streams::TableUse;
 
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].

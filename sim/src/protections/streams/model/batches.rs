@@ -16,13 +16,8 @@
 //! A correct engine writes one batch at a time. If a bug makes it write several, they are all counted, but
 //! only the latest one's phase is tracked.
 
-use crate::protections::streams::event::Report;
-use crate::protections::streams::model::interning::PerNode;
-use crate::units::NodeId;
-use groundhog_engine::RecordName;
-use groundhog_engine::host::observe::{BatchNumber, Roles, Step};
-use groundhog_engine::internal::host::observe::CommitEvent;
-use groundhog_engine::internal::streams::events::EngineEvent;
+use super::prelude::*;
+use groundhog_engine::host::observe::{Roles, Step};
 
 /// The phase of a batch. The [module documentation](self) defines each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -18,10 +18,7 @@ use super::prelude::*;
 use crate::ledger::loss::{STILL_HELD, UNEXPLAINED};
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
-use crate::protections::streams::event::transaction::MailGone;
-use crate::sorted::SortedMap;
 use groundhog_engine::streams::window::Digest;
-use std::collections::BTreeMap;
 
 /// The furthest stage that any copy of a message has reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,13 +3,8 @@
 //! The helpers build events about message 0, which `SENDER` sends to `RECEIVER`.
 
 use super::*;
-use crate::plan::Death;
-use crate::protections::streams::event::Observed;
-use crate::protections::streams::event::transaction::Passage;
 use crate::protections::streams::samples::{RECORD, STREAM, TRANSACTION, message, parse_plan, plan};
-use crate::units::{ActionId, FrameNumber};
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::WallMs;
+use crate::units::ActionId;
 
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);

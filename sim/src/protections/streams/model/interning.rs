@@ -10,7 +10,6 @@
 use super::prelude::*;
 use super::transactions::TransactionTable;
 use crate::ledger::paged_map::PagedKey;
-use groundhog_engine::internal::streams::events::Decision;
 use indexmap::IndexSet;
 use std::marker::PhantomData;
 

@@ -35,7 +35,6 @@ use crate::metrics::slices::Slices;
 use crate::plan::Fault;
 use batches::Batches;
 use deliveries::Deliveries;
-use groundhog_engine::units::WallMs;
 use interning::Interner;
 use lifespan::Lifespans;
 use prelude::*;

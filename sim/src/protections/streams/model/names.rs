@@ -3,7 +3,7 @@
 //! Names are built on demand, so they cost nothing until an invariant is violated.
 
 use super::prelude::*;
-use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::identity::NetworkId;
 use std::sync::Arc;
 
 /// A stream by its nodes: origin, destination and class.

@@ -13,10 +13,9 @@
 use super::lifespan::spent_after_expiry_ms;
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
-use groundhog_engine::identity::{Did, NetworkId};
+use groundhog_engine::identity::NetworkId;
 use groundhog_engine::internal::host::observe::number as append_leb128;
 use groundhog_engine::internal::streams::record::{CustodyEntry, KEY_MAX_BYTES};
-use groundhog_engine::streams::slots::SlotIndex;
 use groundhog_engine::streams::window::Window;
 use groundhog_engine::units::Sequence;
 use serde::Deserialize;

@@ -13,8 +13,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
-use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::host::observe::TransitionNumber;
 use groundhog_engine::internal::host::observe::number as append_leb128;
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 

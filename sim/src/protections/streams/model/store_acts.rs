@@ -4,7 +4,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::RecordOf;
-use std::collections::BTreeMap;
 
 /// One act on a node's store.
 #[derive(Clone, Debug)]

@@ -152,7 +152,6 @@ pub fn window_in(image: &RecordImage) -> Option<ReferenceWindow> {
 mod tests {
     use super::*;
     use groundhog_engine::internal::streams::record::{encode_receiver, encode_sender};
-    use groundhog_engine::streams::Introducer;
     use groundhog_engine::units::Sequence;
 
     #[test]

@@ -9,8 +9,7 @@
 //! explains it.
 
 use super::prelude::*;
-use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::invariants::{Effect, LoadedRecord};
 use groundhog_engine::internal::store::name::FileName;
 
 /// A record that cannot be restored.

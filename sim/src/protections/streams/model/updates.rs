@@ -12,8 +12,6 @@ use super::batches::NodeBatches;
 use super::prelude::*;
 use super::stalls::Stall;
 use super::{SharedModel, lifespan};
-use crate::sorted::SortedSet;
-use groundhog_engine::host::disk::DiskErrorKind;
 
 impl SharedModel {
     /// Applies the updates that monitors must see together with the event.

@@ -1,8 +1,6 @@
 //! Tests of ring arithmetic, views and routing.
 
 use super::*;
-use crate::units::NodeId;
-use groundhog_engine::identity::Did;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 

@@ -209,7 +209,7 @@ mod tests {
     use super::*;
     use crate::plan::Crypto;
     use crate::protections::streams::workload::benchmark_plans;
-    use crate::protections::streams::{Act, Config, NamespacePlan};
+    use crate::protections::streams::{Config, NamespacePlan};
     use groundhog_engine::streams::key::Class;
 
     const MESSAGES_PER_STREAM: u32 = 1;

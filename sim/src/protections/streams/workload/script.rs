@@ -2,11 +2,11 @@
 
 use super::draft::prelude::*;
 use super::mail_episodes;
+use crate::plan::Entry;
 use crate::plan::generator::LaneBurst;
 use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::script::{EntryKind, Role};
-use crate::plan::{Entry, Key};
 use std::sync::LazyLock;
 
 const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its neighbours, which a crash and a loss at \

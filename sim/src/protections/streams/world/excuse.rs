@@ -9,7 +9,6 @@ use crate::protections::streams::model::refusals::RefusalKind;
 use crate::protections::streams::model::store_budget::MAX_GROWTH_BYTES;
 use crate::protections::streams::model::stored_records::{is_in_place, lease_in, record_name_of};
 use crate::world::liveness::{FailedRetry, Reason, Symptom};
-use groundhog_engine::streams::key::Table;
 
 /// What a payload of the namespace adds to its content: the prefix, the epoch, the incarnation and the number.
 const ENVELOPE_BYTES: u64 = 39;

@@ -5,9 +5,7 @@
 use super::prelude::*;
 use crate::invariants::{Effect, EffectCause, EffectKind, FileVersion, RecordImage, View};
 use crate::protections::streams::model::stored_records::{read_record, record_name_of};
-use crate::sorted::SortedMap;
 use groundhog_engine::internal::streams::record::Stored;
-use groundhog_engine::units::WallMs;
 
 #[derive(Default)]
 pub(super) struct Holdings {

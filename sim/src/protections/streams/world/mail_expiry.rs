@@ -5,7 +5,6 @@
 //! carrier is checked again.
 
 use super::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::streams::inbox::PushedOut;
 
 /// The time of the next check of each carrier that holds mail, indexed both ways.

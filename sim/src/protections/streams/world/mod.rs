@@ -55,8 +55,10 @@ mod prelude {
     pub(super) use crate::protections::streams::conformance::{Auditor, Component};
     pub(super) use crate::protections::streams::event::Observed;
     pub(super) use crate::protections::streams::event::link::LinkEvent;
+    pub(super) use crate::protections::streams::event::transaction::{MailGone, MailStep};
     pub(super) use crate::protections::streams::metrics::buffer_gauges;
-    pub(super) use crate::protections::streams::{Action, Burst, FrameName, Plan, Route};
+    pub(super) use crate::protections::streams::{Act, Action, Burst, FrameName, Plan, Route};
+    pub(super) use crate::sorted::{SortedMap, SortedSet};
     pub(super) use crate::units::{ActionId, FrameNumber, Life, MessageId, NodeId, SimTime};
     pub(super) use crate::world::network::{
         Connection, Frame, LinkGeneration, Outgoing, REPLAYED, ReturnPath,
@@ -64,12 +66,17 @@ mod prelude {
     pub(super) use crate::world::{Direction, World};
     pub(super) use bytes::Bytes;
     pub(super) use groundhog_engine::bugs::{Bug, Bugs};
-    pub(super) use groundhog_engine::identity::Did;
-    pub(super) use groundhog_engine::identity::NetworkId;
     pub(super) use groundhog_engine::identity::delegation::{Delegation, Signer};
-    pub(super) use groundhog_engine::streams::key::{Class, StreamKey};
+    pub(super) use groundhog_engine::identity::{Did, NetworkId};
+    pub(super) use groundhog_engine::streams::key::{Class, StreamKey, Table};
+    pub(super) use groundhog_engine::streams::message::MessageKind;
     pub(super) use groundhog_engine::streams::payload::Payload;
-    pub(super) use std::sync::Arc;
+    pub(super) use groundhog_engine::streams::verify::Verified;
+    pub(super) use groundhog_engine::streams::window::{Digest, VerdictKind};
+    pub(super) use groundhog_engine::units::{Sequence, WallMs};
+    pub(super) use smallvec::SmallVec;
+    pub(super) use std::collections::VecDeque;
+    pub(super) use std::sync::{Arc, Mutex};
     pub(super) use std::task::{Poll, Waker};
 }
 

@@ -20,7 +20,7 @@ use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INB
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
 use crate::protections::streams::{
-    Act, Config, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, coverage, cycles, limits,
+    Config, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, coverage, cycles, limits,
 };
 use crate::words::time;
 use crate::world::Node;

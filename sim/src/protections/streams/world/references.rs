@@ -9,7 +9,6 @@ use super::prelude::*;
 use super::signals::Answers;
 use crate::protections::streams::conformance::references::ResolverModel;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
-use smallvec::SmallVec;
 
 /// A frame that the resolver holds back after a miss instead of dropping it. Only an injected bug does that.
 struct HeldFrame {

@@ -19,7 +19,6 @@ use crate::metrics::Site;
 use crate::plan::Dice;
 use crate::protections::streams::model::LacksSlot;
 use crate::protections::streams::ring::{View, next_hop as closest_preceding_peer};
-use crate::sorted::SortedSet;
 use groundhog_engine::units::MonotonicNs;
 
 /// How long a member keeps running after it announces its departure.

@@ -6,7 +6,6 @@
 use super::prelude::*;
 use super::sending::QueuedFrame;
 use crate::protections::streams::conformance::framing::Form;
-use smallvec::SmallVec;
 
 impl StreamsWorld<'_> {
     /// Puts a signed message into the lane of its first hop. The workload may send a message several times,

@@ -12,8 +12,6 @@ use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
 use crate::world::network::RETRY_NS;
 use groundhog_engine::streams::lanes::LanesConfig;
-use smallvec::SmallVec;
-use std::collections::VecDeque;
 
 /// Frames that may wait in one lane of one connection before a message is refused as lane-full.
 const LANE_QUEUE_MAX_FRAMES: u32 = 65_536;

@@ -1,7 +1,7 @@
 //! Builds what the world needs to start a run of streams: the run's state, and the consumers of its events.
 
 use super::node;
-use super::state::RunState;
+use super::prelude::*;
 use crate::invariants::InvariantSelection;
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
@@ -9,14 +9,12 @@ use crate::ledger::names::Names as TimelineNames;
 use crate::plan::{Plan as GeneralPlan, PlanError};
 use crate::protection::Setup;
 use crate::protections::streams::checkers::StreamsMonitor;
-use crate::protections::streams::conformance::{Audit, Component, defaults};
+use crate::protections::streams::conformance::{Audit, defaults};
 use crate::protections::streams::event::subjects::Subjects;
 use crate::protections::streams::event::{LANES, kinds};
 use crate::protections::streams::invariants::{Names as NodesByAccount, catalogue};
 use crate::protections::streams::{Plan as StreamsPlan, VOCABULARY};
-use crate::units::NodeId;
 use crate::world::recently_accepted::RecentlyAccepted;
-use std::sync::Arc;
 
 /// The events that can commit a node to something that it must still honour after a crash.
 ///

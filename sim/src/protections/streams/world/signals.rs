@@ -13,7 +13,6 @@ use crate::plan::LinkFault;
 use crate::world::network::{Signal, SignalArrival, SignalKind};
 use groundhog_engine::streams::lanes::TransferId;
 use groundhog_engine::streams::references::Answer as ReferenceAnswer;
-use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
 pub(super) enum Notice {

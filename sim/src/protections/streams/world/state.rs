@@ -18,7 +18,6 @@ use crate::protections::streams::Accounts;
 use crate::protections::streams::conformance::Audit;
 use crate::protections::streams::conformance::carrier::CheckedCarrier;
 use crate::protections::streams::ring::Order;
-use crate::sorted::{SortedMap, SortedSet};
 use crate::world::disk::Disk;
 use crate::world::queue::Queue;
 use crate::world::recently_accepted::RecentlyAccepted;
@@ -26,7 +25,6 @@ use crate::world::slab::Slab;
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::inbox::CarrierConfig;
 use groundhog_engine::streams::link_local::Epoch;
-use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 

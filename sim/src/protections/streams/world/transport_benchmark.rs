@@ -7,7 +7,7 @@ use crate::invariants::InvariantSelection;
 use crate::outcome::Outcome;
 use crate::plan::{self, PlanError};
 use crate::protection::{Protection, Setup, Vocabulary};
-use crate::protections::streams::{Act, Streams};
+use crate::protections::streams::Streams;
 use crate::run::{RunError, RunOptions, run};
 use crate::world::Node;
 use futures_util::future::BoxFuture;

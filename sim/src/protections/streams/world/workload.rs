@@ -13,11 +13,8 @@ use crate::ledger::alias::{Alias, AliasKind};
 use crate::metrics::Site;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::workload::hostile::HostileBurst;
-use crate::protections::streams::{Act, Flood, MailAct};
-use crate::sorted::SortedSet;
+use crate::protections::streams::{Flood, MailAct};
 use crate::world::nondeterminism::InjectedNondeterminism;
-use smallvec::SmallVec;
-use std::collections::VecDeque;
 
 /// The number of repetitions of an action that starts something at ordinal 0 and ends it at ordinal 1.
 const START_AND_END: u32 = 2;

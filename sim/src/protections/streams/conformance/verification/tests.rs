@@ -1,8 +1,7 @@
 //! Tests of the verification oracle.
 
-use super::claims::Domain;
 use super::frames::Expected;
-use super::wire::{WireMail, WirePayload};
+use super::wire::WireMail;
 use super::*;
 use crate::protections::streams::conformance::Component;
 use crate::protections::streams::conformance::audit::violated_by;

@@ -6,8 +6,6 @@
 use crate::ledger::names::AccountOf;
 use crate::ledger::observer::Subject;
 use crate::protections::streams::model::prelude::*;
-use crate::sorted::SortedMap;
-use groundhog_engine::host::observe::TransitionNumber;
 
 /// How many of a node's batches to remember: those that can still be written, and a few that have ended.
 const BATCHES_KEPT: u64 = 8;

@@ -13,7 +13,6 @@ use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::observer::{Subject, Subjects as SubjectFinder};
 use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::{FrameName, Replay};
-use crate::sorted::SortedMap;
 use engine::{EngineStreams, subject_of};
 
 /// When, by which node and to which node a planned replay is sent.

@@ -3,10 +3,8 @@
 use super::*;
 use crate::plan::Action;
 use crate::protections::streams::samples::{self, TRANSACTION, message};
-use crate::units::{ActionId, Life};
-use groundhog_engine::host::observe::{Roles, Step, TransitionNumber};
-use groundhog_engine::internal::streams::events::Decision;
-use groundhog_engine::streams::key::Table;
+use crate::units::ActionId;
+use groundhog_engine::host::observe::{Roles, Step};
 
 const NODE: NodeId = NodeId(0);
 const LIFE: Life = Life(0);

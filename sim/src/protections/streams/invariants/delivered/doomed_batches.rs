@@ -6,8 +6,6 @@
 
 use super::DueMessage;
 use crate::protections::streams::invariants::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
-use groundhog_engine::host::disk::DiskErrorKind;
 
 #[derive(Default)]
 pub(super) struct DoomedBatches {

@@ -12,7 +12,6 @@ mod routes;
 use super::prelude::*;
 use crate::ledger::loss::STILL_HELD;
 use crate::protections::streams::model::deliveries::DeliveryStatus;
-use crate::sorted::{SortedMap, SortedSet};
 use doomed_batches::DoomedBatches;
 use rejections::Rejection;
 use routes::Routes;

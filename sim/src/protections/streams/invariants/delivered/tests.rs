@@ -1,16 +1,13 @@
 //! Tests of `streams/delivered`.
 
 use super::{Delivered, SETTLING_NS};
-use crate::plan::{DiskOperation, LinkPlan, Plan as RunPlan};
-use crate::protections::streams::invariants::fake::{
-    Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
-};
+use crate::plan::{LinkPlan, Plan as RunPlan};
+use crate::protections::streams::invariants::fake::*;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::LacksSlot;
 use crate::protections::streams::workload::ring::{LinkTemplate, RingPlan};
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
 use crate::protections::streams::{Config, Own};
-use groundhog_engine::host::disk::DiskErrorKind;
 
 fn plan() -> RunPlan {
     plan_of_a_burst(SENDER, RECEIVER, 3)

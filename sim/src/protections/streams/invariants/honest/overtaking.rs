@@ -11,7 +11,6 @@ use crate::protections::streams::model::Wait;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::reference_custody::RecordState;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
-use crate::sorted::SortedSet;
 
 /// The highest sequences of one stream that have arrived at one node.
 #[derive(Default)]

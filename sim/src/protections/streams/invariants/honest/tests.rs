@@ -1,14 +1,10 @@
 //! Tests of `streams/honest`. Each necessary loss has a history that it excuses, and a similar one that it does not.
 
 use super::*;
-use crate::invariants::EffectCause;
-use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, message, record_of, transaction,
-};
+use crate::protections::streams::invariants::fake::*;
 use crate::protections::streams::model::DrainPass;
 use Step::*;
 use VerdictKind::{Advance, Fork, Replay, Stale};
-use groundhog_engine::units::WallMs;
 
 const INBOX: Passage = Passage::FROM_INBOX;
 const HELD: MailStep = MailStep::Held { owner: NodeId(0), copies: 3, asked: 3 };

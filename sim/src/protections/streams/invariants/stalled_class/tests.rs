@@ -3,10 +3,7 @@
 use super::*;
 use crate::plan::{Fault, FaultKind, LinkPlan, When};
 use crate::protections::streams::OwnFault;
-use crate::protections::streams::invariants::fake::{
-    Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
-};
-use crate::units::FrameNumber;
+use crate::protections::streams::invariants::fake::*;
 
 /// The faults of [`plan`].
 const CONTROL_STALL: FaultId = FaultId(0);

@@ -4,7 +4,6 @@
 //! durable.
 
 use crate::protections::streams::invariants::prelude::*;
-use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::internal::streams::record::CustodyEntry;
 use std::collections::VecDeque;
 

@@ -5,7 +5,6 @@
 //! tables therefore notes each record that a decision reads, and this file compares the two lists.
 
 use crate::protections::streams::invariants::prelude::*;
-use smallvec::SmallVec;
 
 /// The records that each pending result must list.
 #[derive(Default)]

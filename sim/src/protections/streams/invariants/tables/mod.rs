@@ -14,7 +14,6 @@ mod tests;
 
 use super::prelude::*;
 use crate::accounts::account;
-use crate::sorted::SortedSet;
 use crate::words::counted;
 use contents::Contents;
 use model::{Call, Forgotten, Model};

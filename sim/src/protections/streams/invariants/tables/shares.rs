@@ -6,9 +6,7 @@
 use super::contents::Contents;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::fair_claim::{fair_share, floor_of};
-use crate::sorted::SortedMap;
 use groundhog_engine::internal::streams::TableUse;
-use groundhog_engine::streams::slots::CapacityLimit;
 use std::borrow::Cow;
 
 /// The number of streams of each introducer.

@@ -5,14 +5,8 @@
 
 use super::*;
 use crate::protections::streams::invariants::available::CAPACITY;
-use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, OTHER_SENDER, RECEIVER, Reservation, SENDER, SHORT_LIVED_SPENT_MS, record_of,
-    sender_record, short_lived, transaction,
-};
-use groundhog_engine::host::observe::TransitionNumber;
+use crate::protections::streams::invariants::fake::*;
 use groundhog_engine::internal::streams::TableUse;
-use groundhog_engine::internal::streams::events::{CustodyChange, Decision};
-use groundhog_engine::streams::slots::CapacityLimit;
 
 /// What the engine decides about a new stream.
 #[derive(Clone, Copy)]

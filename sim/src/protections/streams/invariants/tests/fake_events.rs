@@ -4,20 +4,8 @@
 
 use super::Ledger;
 use super::values::*;
-use crate::plan::DiskOperation;
-use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
-use crate::protections::streams::event::{Event, Observed, Report, World};
-use crate::protections::streams::model::stored_records::record_name_of;
-use crate::units::{FrameNumber, MessageId, NodeId};
-use groundhog_engine::RecordName;
-use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::host::observe::{BatchNumber, Roles, Step, TransitionNumber};
-use groundhog_engine::internal::host::observe::CommitEvent;
-use groundhog_engine::internal::streams::events::EngineEvent;
-use groundhog_engine::streams::Introducer;
-use groundhog_engine::streams::key::{Class, Table};
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::WallMs;
+use crate::protections::streams::model::prelude::*;
+use groundhog_engine::host::observe::{Roles, Step};
 
 impl Ledger {
     /// Records a dispatch with the verdict `Advance`.

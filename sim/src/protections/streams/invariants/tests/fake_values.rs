@@ -4,18 +4,11 @@
 //! a one-byte *tag*: transactions with different tags have different digests.
 
 use super::SHORT_LIVED_SPENT_MS;
-use crate::protections::streams::event::Report;
-use crate::protections::streams::event::transaction::{Passage, Transaction};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
-use crate::protections::streams::model::stored_records::record_name_of;
-use crate::units::{ActionId, MessageId};
-use groundhog_engine::RecordName;
-use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
-use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
-use groundhog_engine::streams::key::{Class, StreamKey, Table};
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::{Sequence, WallMs};
+use crate::protections::streams::model::prelude::*;
+use crate::units::ActionId;
+use groundhog_engine::identity::NetworkId;
+use groundhog_engine::units::Sequence;
 
 /// The node that sends in most tests.
 pub const SENDER: u16 = 1;

@@ -7,25 +7,19 @@
 //! violation.
 
 use super::fake::{RECEIVER, SENDER, stream};
-use crate::invariants::{
-    Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
-};
+use crate::invariants::{Effect, FileVersion, LoadedRecord};
 use crate::ledger::view::{load_visible_record, load_visible_records};
-use crate::units::{Life, NodeId, SimTime};
+use crate::protections::streams::model::prelude::*;
 use bytes::Bytes;
-use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::BatchNumber;
 use groundhog_engine::internal::store::frame;
 use groundhog_engine::internal::store::name::record_path;
 use groundhog_engine::internal::streams::record::{encode_receiver, encode_sender};
 use groundhog_engine::store::Record;
-use groundhog_engine::streams::key::{Class, StreamKey};
+use groundhog_engine::streams::Counters;
 use groundhog_engine::streams::window::observe;
-use groundhog_engine::streams::{Counters, Introducer};
-use groundhog_engine::units::{Sequence, WallMs};
+use groundhog_engine::units::Sequence;
 use std::any::Any;
-use std::collections::BTreeMap;
 
 /// The wall time after which a transaction from `fake::short_lived` is spent, so its stream can be retired.
 pub const SHORT_LIVED_SPENT_MS: u64 = 4_000;

@@ -11,7 +11,6 @@
 
 use super::window_model::Arrival;
 use crate::protections::streams::invariants::prelude::*;
-use smallvec::SmallVec;
 
 /// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
 const MAX_CANDIDATES: usize = 8;

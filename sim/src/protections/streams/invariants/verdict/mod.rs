@@ -17,7 +17,6 @@ mod candidates;
 mod window_model;
 
 use super::prelude::*;
-use crate::plan::DiskOperation;
 use window_model::Arrival;
 
 pub(super) use candidates::Mismatch;

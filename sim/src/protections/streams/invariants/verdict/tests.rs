@@ -5,14 +5,7 @@
 //! an original or with mail.
 
 use super::*;
-use crate::invariants::EffectCause;
-use crate::plan::DiskOperation;
-use crate::protections::streams::event::Observed;
-use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
-    short_lived, transaction,
-};
-use groundhog_engine::host::disk::DiskErrorKind;
+use crate::protections::streams::invariants::fake::*;
 
 fn ledger() -> Ledger {
     Ledger::checking(Verdict::ID, Ledger::plan())

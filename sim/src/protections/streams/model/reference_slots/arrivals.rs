@@ -11,7 +11,6 @@ use super::{ReferenceSlots, RefusedNew};
 use crate::protections::streams::model::fair_claim::OverClaim;
 use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::model::refusals::CAPACITY;
-use smallvec::SmallVec;
 
 /// What matches an answer with its arrival in a stream. An answer does not name the introducer, so copies
 /// from different introducers can have the same id.

@@ -6,8 +6,6 @@
 
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
-use crate::sorted::SortedMap;
-use groundhog_engine::streams::slots::SlotIndex;
 
 /// A connection has taken or freed a slot.
 pub(super) enum ConnectionChange {

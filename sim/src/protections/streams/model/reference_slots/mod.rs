@@ -30,12 +30,8 @@ mod sets;
 use super::fair_claim::OverClaim;
 use super::interning::Interner;
 use super::prelude::*;
-use crate::sorted::SortedSet;
 use arrivals::PendingArrival;
 use connections::ConnectionChange;
-use groundhog_engine::streams::slots::SlotIndex;
-use smallvec::SmallVec;
-use std::collections::BTreeMap;
 
 /// Pairs of a *key* and a stream index, so that the streams that are spent first come first.
 ///

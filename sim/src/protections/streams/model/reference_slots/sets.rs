@@ -9,7 +9,6 @@
 
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
-use std::collections::BTreeMap;
 
 /// How long a spent stream still counts as possibly charged. The engine need not retire it at once, because
 /// each admission retires only a limited number of streams, and clocks can be set back.

@@ -1,18 +1,8 @@
 //! Tests the coverage points for batches that fail or are interrupted by a crash.
 
-use super::{
-    NODE, TWO_RECORDS, batch_closed, batch_durable, batch_failed, booted, change_staged, commit_step,
-    crashed, engine_event, run_events, run_timed_events, two_node_plan,
-};
-use crate::plan::Death;
+use super::*;
 use crate::protections::streams::coverage::COVERAGE_POINTS;
-use crate::protections::streams::event::{Event, Report, World};
-use crate::protections::streams::samples::{EMPTY_STORE, Store};
-use crate::units::Life;
-use groundhog_engine::host::observe::{BatchNumber, Step, TransitionNumber};
-use groundhog_engine::internal::host::observe::CommitEvent;
-use groundhog_engine::streams::key::Table;
-use groundhog_engine::units::WallMs;
+use crate::protections::streams::samples::Store;
 
 fn ready() -> Event<'static> {
     Event::World(World::Ready { node: NODE, life: Life(0) })

@@ -3,18 +3,14 @@
 //!
 //! `NODE` is the receiver, and node 0 is its peer.
 
-use super::{NODE, booted, commit_step, crashed, dispatched, run_timed_events, two_node_plan};
-use crate::plan::{ClockFault, Death, FaultKind, LinkFault, Plan};
+use super::*;
+use crate::plan::{ClockFault, LinkFault};
 use crate::protections::streams::OwnFault;
 use crate::protections::streams::coverage::{COVERAGE_POINTS, DELEGATION_EXPIRED};
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
-use crate::protections::streams::event::{Event, Observed, World};
-use crate::protections::streams::samples::{EMPTY_STORE, RECORD, TRANSACTION, message};
-use crate::units::{FaultId, FrameNumber, Life, NodeId};
-use groundhog_engine::host::observe::{BatchNumber, Step};
+use crate::units::{FaultId, FrameNumber};
 use groundhog_engine::streams::key::Class;
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::{Sequence, WallMs};
+use groundhog_engine::units::Sequence;
 
 /// How a transaction reached the node: as the first copy from an honest sender.
 const PASSAGE: Passage = Passage { honest: true, copy: 0, link: None };

@@ -1,18 +1,12 @@
 //! Tests the metrics of a run, which are in `outcome.figures`, and the time spans of its faults.
 
-use super::{
-    NODE, TWO_RECORDS, batch_closed, batch_durable, batch_failed, booted, change_staged, crashed,
-    dispatched_with_times, run_events, run_timed_events, two_node_plan,
-};
+use super::*;
 use crate::figures::Shape;
-use crate::outcome::Outcome;
-use crate::plan::{ClockFault, Death, FaultKind, LinkFault};
-use crate::protections::streams::event::{Event, ObservedKind, World};
-use crate::protections::streams::samples::{EMPTY_STORE, Store, distinct_events, plan};
-use crate::units::{FaultId, Life, NodeId};
-use groundhog_engine::host::observe::BatchNumber;
-use groundhog_engine::streams::key::{Class, Table};
-use groundhog_engine::units::WallMs;
+use crate::plan::{ClockFault, LinkFault};
+use crate::protections::streams::event::ObservedKind;
+use crate::protections::streams::samples::{Store, distinct_events};
+use crate::units::FaultId;
+use groundhog_engine::streams::key::Class;
 
 #[test]
 fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {

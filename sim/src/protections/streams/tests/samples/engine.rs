@@ -7,7 +7,6 @@
 //! `STREAM` in their network and their origin.
 
 use super::*;
-use crate::protections::streams::event::Report;
 use groundhog_engine::internal::host::observe::CommitEvent;
 
 const TRANSITION: TransitionNumber = TransitionNumber(2);

@@ -16,9 +16,7 @@ use crate::protections::streams::world::sending::QueuedFrame;
 use crate::protections::streams::{Flood, Forgery};
 use crate::world::clock::EPOCH_MS;
 use groundhog_engine::identity::signing::KeyPair;
-use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
-use groundhog_engine::units::{Sequence, WallMs};
 
 /// The name of a flood frame adds this to its sequence, to keep it above any sequence of the workload.
 const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;

@@ -11,7 +11,7 @@ pub(super) use replay::{AcceptedFrame, Recorder};
 use super::attacks;
 use super::prelude::*;
 use crate::metrics::{self, Site};
-use crate::protections::streams::{Act, Replay};
+use crate::protections::streams::Replay;
 
 /// How an adversary sends one frame.
 #[derive(Clone, Copy)]

@@ -4,9 +4,8 @@
 //! keeps. In addition, a node that restarts after a crash is sent the frames that it dispatched last.
 
 use super::Attack;
+use crate::protections::streams::Replay;
 use crate::protections::streams::world::prelude::*;
-use crate::protections::streams::{Act, Replay};
-use crate::sorted::SortedMap;
 
 /// The recorder's capacity. Frames that do not fit are not recorded.
 pub const MAX_RECORDED_BYTES: usize = 64 << 20;

@@ -10,14 +10,11 @@
 //! A *stray* chunk is the only one that is sent of its message.
 
 use super::{Form, HostilePeer};
-use crate::protections::streams::conformance::Auditor;
 use crate::protections::streams::conformance::reassembly::split;
-use bytes::Bytes;
+use crate::protections::streams::world::prelude::*;
 use groundhog_engine::identity::delegation::CLOCK_TOLERANCE_MS;
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES, CHUNKS_MAX, Chunk};
-use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, LIFETIME_MAX_MS};
-use groundhog_engine::units::WallMs;
 
 /// The number of messages whose chunks are mixed. Starting another one abandons the oldest.
 const INTERLEAVED_MESSAGES: usize = 2;

@@ -5,13 +5,8 @@
 
 use super::HostilePeer;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
-use bytes::Bytes;
-use groundhog_engine::identity::delegation::Signer;
-use groundhog_engine::identity::{Did, NetworkId};
+use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::HeldMail;
-use groundhog_engine::streams::key::Class;
-use groundhog_engine::streams::message::MessageKind;
-use groundhog_engine::units::WallMs;
 
 /// What a destination does with a mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

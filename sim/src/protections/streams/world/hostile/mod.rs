@@ -25,10 +25,7 @@ use crate::protections::streams::conformance::limits;
 use crate::protections::streams::conformance::verification::wire::WirePayload;
 use crate::protections::streams::workload::hostile::{HostileBurst, Hostility};
 use groundhog_engine::identity::signing::{Crypto, KeyPair, sha256};
-use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
-use groundhog_engine::units::{Sequence, WallMs};
-use std::collections::VecDeque;
 
 /// The sequence in the [`FrameName`] of every hostile frame. A name identifies a frame in the simulator, and
 /// is independent of the signed transaction. This value keeps the names apart from those of the workload and

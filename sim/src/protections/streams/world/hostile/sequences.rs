@@ -7,11 +7,7 @@
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::verification::wire::{CUSTOM, LOOKUPS, WirePayload};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
-use bytes::Bytes;
-use groundhog_engine::identity::Did;
-use groundhog_engine::identity::delegation::Delegation;
-use groundhog_engine::units::WallMs;
-use std::collections::VecDeque;
+use crate::protections::streams::world::prelude::*;
 
 /// The sequences of a new account start at or shortly before one of these values. They are 0, and the points
 /// at which an integer type or an encoding overflows.

@@ -5,13 +5,11 @@
 //! beside a model that checks how they react, so the results are ignored here.
 
 use super::HostilePeer;
+use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::sending::SendingSide;
-use groundhog_engine::identity::delegation::Delegation;
-use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::TransferId;
 use groundhog_engine::streams::references::{Answer, DelegationDigest};
 use groundhog_engine::units::MonotonicNs;
-use smallvec::SmallVec;
 
 #[derive(Clone, Copy)]
 enum FalseSignal {

@@ -3,10 +3,8 @@
 
 use crate::metrics::Site;
 use crate::protections::streams::MailAct;
-use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::world::attacks::MAIL_TAKING;
 use crate::protections::streams::world::prelude::*;
-use groundhog_engine::streams::window::Digest;
 
 /// The carriers that an action has made unreachable for one node.
 pub struct UnreachableCarriers {

@@ -4,10 +4,8 @@
 //! mail after a delay, and the node then deletes it from the carriers.
 
 use super::MailId;
-use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::{Fetched, copies};
-use groundhog_engine::streams::window::Digest;
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 

@@ -1,6 +1,5 @@
 //! Moves held mail to the ring member that becomes responsible for it when a member joins or leaves.
 
-use crate::protections::streams::event::transaction::MailGone;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::Fetched;
 

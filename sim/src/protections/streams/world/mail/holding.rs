@@ -4,11 +4,9 @@
 //! holder then signs it, and stores it on several carriers: itself and the next available nodes.
 
 use super::{KnownMail, MailId};
-use crate::protections::streams::event::transaction::{MailGone, MailStep};
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::sending::QueuedFrame;
 use groundhog_engine::streams::inbox::{HeldMail, copies};
-use groundhog_engine::streams::window::Digest;
 use std::collections::BTreeSet;
 
 /// Mail does not cross a link, so the network does not number its frames. Their numbers start here, far above

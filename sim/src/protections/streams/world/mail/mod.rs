@@ -16,9 +16,8 @@ pub(super) use actions::UnreachableCarriers;
 pub(super) use fetching::NextTake;
 
 use super::prelude::*;
-use crate::protections::streams::event::transaction::{MailGone, MailStep, Transaction};
+use crate::protections::streams::event::transaction::Transaction;
 use groundhog_engine::streams::inbox::PushedOut;
-use groundhog_engine::streams::window::Digest;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MailId {

@@ -8,7 +8,6 @@ use super::Process;
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::sending::{ChangeKind, ConnectionChange};
-use crate::sorted::SortedMap;
 use groundhog_engine::streams::node::{Connection, Source};
 use groundhog_engine::streams::slots::SlotIndex;
 use std::sync::{MutexGuard, PoisonError};

@@ -13,11 +13,8 @@ use groundhog_engine::CommitError;
 use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::internal::streams::record::storage_key;
 use groundhog_engine::streams::chunks::{Envelope, Reassembled};
-use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::quota::MessageLimit;
-use groundhog_engine::streams::verify::Verified;
-use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
 use std::sync::atomic::Ordering;
 

@@ -10,9 +10,7 @@ use crate::protections::streams::world::hostile::MailVerdict;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::inbox::HeldMail;
 use groundhog_engine::streams::node::{Application, Mail, Step};
-use groundhog_engine::streams::verify::{Verified, Verifier};
-use groundhog_engine::streams::window::VerdictKind;
-use groundhog_engine::units::WallMs;
+use groundhog_engine::streams::verify::Verifier;
 
 /// The number of mails generated per request of [`Hostility::MailFields`].
 const MAILS_PER_PASS: usize = 3;

@@ -4,7 +4,6 @@ use crate::accounts::key_pair;
 use crate::protections::streams::world::prelude::*;
 use crate::world::clock::EPOCH_MS;
 use groundhog_engine::identity::signing::KeyPair;
-use groundhog_engine::units::WallMs;
 
 /// How long before the run each account is created, so that its first delegation is not in the future on any
 /// clock within the tolerance.

@@ -12,11 +12,8 @@
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
 use crate::protections::streams::model::Wait;
-use bytes::Bytes;
+use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::node::{Application, Mail, Step};
-use groundhog_engine::streams::verify::Verified;
-use groundhog_engine::streams::window::{Digest, VerdictKind};
-use groundhog_engine::units::WallMs;
 
 /// The caller's tag, and what the checks need to know about the mail. The engine's tag is a mutable borrow of
 /// this, so that it can still be read after the pass.

@@ -31,17 +31,15 @@ use crate::protections::streams::conformance::verification::Oracle;
 use crate::protections::streams::conformance::verification::claims::Domain;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
-use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use crate::world::{self, DATA_DIRECTORY, StateProvider};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::streams::node::Node as EngineNode;
-use groundhog_engine::streams::window::Digest;
 use groundhog_engine::streams::{OpenError, Streams, StreamsConfig};
 use std::future::poll_fn;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{MutexGuard, PoisonError};
 
 /// The store's directory. Its parent does not exist before the first boot, so the engine must flush its
 /// ancestors.

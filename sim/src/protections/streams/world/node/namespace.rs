@@ -5,14 +5,12 @@
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::{NAME, NamespaceModel};
 use crate::protections::streams::world::prelude::*;
-use crate::sorted::SortedMap;
 use crate::world::Node;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::link_local::{
     Delegates, Epoch, Namespace, Namespaces, ReferenceNamespace, ReferenceSender, next_incarnation,
 };
-use std::sync::Mutex;
 
 /// The declaration that the engine needs before the first frame arrives. With `message_limit`, the namespace
 /// also takes over the quota on the number of messages.

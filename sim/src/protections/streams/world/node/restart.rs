@@ -3,12 +3,10 @@
 
 use super::{Process, store_root};
 use crate::protections::streams::model::stored_records::{ReferenceWindow, record_name_of};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::protections::streams::world::prelude::*;
 use crate::world::restarts::StoreCopy;
 use groundhog_engine::internal::streams::record::Stored;
 use groundhog_engine::streams::Streams;
-use groundhog_engine::streams::key::Table;
-use groundhog_engine::units::WallMs;
 
 pub(super) fn compare(process: &Process, copy: &StoreCopy) -> Result<(), String> {
     let running = process.engine.streams();

@@ -7,16 +7,11 @@ use crate::protections::streams::world::holdings::Holdings;
 use crate::protections::streams::world::prelude::*;
 use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use groundhog_engine::host::disk::DiskErrorKind;
-use groundhog_engine::streams::key::Table;
-use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::node::{self, Application, Connection, Source, Step, Transport};
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
-use groundhog_engine::streams::verify::Verified;
-use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{AdmitError, Refusal};
-use groundhog_engine::units::Sequence;
 use groundhog_engine::{CommitError, StoreError};
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 
 /// The documented number of spent streams that one admission retires.
 const RETIRED_PER_ADMISSION: usize = 64;

@@ -4,7 +4,6 @@ use super::Call;
 use crate::ledger::effects::Watermarks;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::tables::contents::{Contents, Receiver};
-use groundhog_engine::identity::Did;
 use groundhog_engine::internal::store::Watermark;
 
 #[derive(Default)]

@@ -20,11 +20,8 @@ use super::shares;
 use crate::protections::streams::invariants::available::{CAPACITY, UNAVAILABLE};
 use crate::protections::streams::invariants::counters::EXHAUSTED;
 use crate::protections::streams::invariants::prelude::*;
-use crate::sorted::SortedSet;
 use groundhog_engine::internal::store::Watermark;
 use groundhog_engine::internal::streams::TableUse;
-use groundhog_engine::internal::streams::events::{CustodyChange, Decision};
-use groundhog_engine::streams::slots::CapacityLimit;
 use ruling::Ruling;
 
 /// The violation if the engine reports on a call that was never made.

@@ -13,8 +13,6 @@ use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::invariants::tables::contents::{HeldMail, Receiver, Write};
 use crate::protections::streams::invariants::tables::shares;
 use crate::protections::streams::model::record_format::MAX_CUSTODY_ENTRIES;
-use groundhog_engine::internal::streams::events::Decision;
-use groundhog_engine::streams::slots::CapacityLimit;
 
 /// The most streams that one admission retires.
 const MAX_RETIREMENTS: u32 = 64;

@@ -1,8 +1,6 @@
 //! The common form in which the engine's decision and the model's prediction are compared.
 
-use groundhog_engine::internal::streams::events::Decision;
-use groundhog_engine::streams::slots::CapacityLimit;
-use groundhog_engine::streams::window::VerdictKind;
+use crate::protections::streams::model::prelude::*;
 use std::fmt;
 
 /// The part of a decision that the tables determine.

@@ -3,7 +3,7 @@
 
 use super::{SimLane, TrackedFrame};
 use crate::ledger::spans::{Attack, Site};
-use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
+use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
 use crate::protections::streams::world::node::Process;
 use crate::protections::streams::world::node::events::{Admission, answer_of};
 use crate::protections::streams::world::node::sender::message_of;
@@ -14,10 +14,7 @@ use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::internal::streams::record::storage_key;
 use groundhog_engine::streams::AdmitError;
 use groundhog_engine::streams::chunks::Reassembled;
-use groundhog_engine::streams::key::Table;
 use groundhog_engine::streams::node::{Application, Step};
-use groundhog_engine::streams::verify::Verified;
-use groundhog_engine::streams::window::VerdictKind;
 use std::time::Duration;
 
 impl Application<TrackedFrame> for SimLane<'_> {

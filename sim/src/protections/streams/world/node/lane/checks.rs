@@ -6,7 +6,6 @@ use crate::protections::streams::world::prelude::*;
 use futures_util::FutureExt;
 use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::node::{ReceiveError, Step};
-use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::{AdmitError, Arrival, Introducer};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

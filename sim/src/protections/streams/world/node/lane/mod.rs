@@ -14,12 +14,10 @@ use crate::protections::streams::world::mail::MailId;
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::chunks::Envelope;
 use groundhog_engine::streams::node::{Frame as EngineFrame, Route as EngineRoute, Source, Transport};
-use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::MonotonicNs;
-use smallvec::SmallVec;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, OnceLock};
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
