@@ -20,7 +20,6 @@ use super::state_digest::{IsDeletedUnread, State};
 use super::{Disk, Request};
 use crate::plan::Survivors;
 use crate::sorted::SortedMap;
-use groundhog_engine::host::disk::DiskRequest;
 use interruption::{Branch, Interruptions};
 use std::collections::BTreeMap;
 
@@ -54,17 +53,6 @@ impl Disk {
     ///
     /// `is_unread` selects the paths that a boot deletes without reading them, so that their contents do not
     /// distinguish states.
-    pub fn ends(
-        &self,
-        interrupted: &[DiskRequest],
-        is_unread: IsDeletedUnread<'_>,
-        max_images: usize,
-    ) -> CrashStates {
-        let interrupted: Vec<_> = interrupted.iter().cloned().map(Request::Basic).collect();
-        self.crash_states(&interrupted, is_unread, max_images)
-    }
-
-    /// Like [`Disk::ends`], for any kind of request.
     pub(crate) fn crash_states(
         &self,
         interrupted: &[Request],
