@@ -42,7 +42,7 @@ impl World {
 
     /// The network.
     pub const fn network(&self) -> &Network {
-        self.links.network()
+        &self.links.network
     }
 
     /// Adds a link that the plan does not list. Use [`World::connect`] to open a connection over it.
@@ -50,7 +50,7 @@ impl World {
     /// # Panics
     /// If the link does not join two nodes of the plan.
     pub fn add_link(&mut self, link: LinkPlan) {
-        self.links.add(link);
+        self.links.network.on_demand(link);
     }
 
     /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `fault_index` in the plan.

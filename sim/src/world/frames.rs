@@ -21,7 +21,7 @@ use crate::units::{FaultId, NodeId, SimTime};
 impl World {
     /// Opens every connection that has become possible.
     pub(super) fn connect_ready(&mut self) {
-        for (node, connection) in self.links.connect_ready() {
+        for (node, connection) in self.links.network.connect_ready() {
             self.notify_connected(node, connection);
         }
     }
@@ -36,7 +36,7 @@ impl World {
 
     /// Connects two nodes over the first link between them that has no connection and can have one.
     pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
-        let connection = self.links.connect(node, peer)?;
+        let connection = self.links.network.connect(node, peer)?;
         self.notify_connected(node, connection);
         Some(connection)
     }
@@ -48,7 +48,7 @@ impl World {
 
     /// Closes one of a node's connections, if it is open.
     pub fn close(&mut self, node: NodeId, connection: Connection) {
-        let Some(lost) = self.links.disconnect(node, &connection) else { return };
+        let Some(lost) = self.links.network.disconnect(node, &connection) else { return };
         self.measure_link(node, connection.peer);
         self.measure_link(connection.peer, node);
         let mut lost_from_node = 0;
@@ -193,7 +193,7 @@ impl World {
 
     /// Closes a crashed node's connections and records their frames as lost.
     pub(super) fn close_connections_of_crashed(&mut self, node: NodeId) {
-        let closed = self.links.disconnect_crashed(node);
+        let closed = self.links.network.disconnect_crashed(node);
         for (frame, cause) in closed.lost {
             self.record_loss(&frame, cause);
         }
@@ -216,7 +216,7 @@ impl World {
         if !self.network().are_linked(from, to)
             && let Some(link) = self.protection().link(&self.plan, from, to)
         {
-            self.links.add(link);
+            self.links.network.on_demand(link);
         }
         for connection in self.links.begin_fault(fault.id, &fault.kind) {
             self.close(from, connection);
@@ -228,7 +228,7 @@ impl World {
 
     /// Ends a link fault, reschedules the frames that it delayed, and reconnects nodes.
     pub(super) fn end_link_fault(&mut self, fault: FaultId, from: NodeId, to: NodeId) {
-        let rescheduled = self.links.end_fault(self.timeline.now(), fault);
+        let rescheduled = self.links.network.end_fault(self.timeline.now(), fault);
         self.measure_link(from, to);
         self.measure_link(to, from);
         // Offer all held frames again, in order. Those whose receiver is still stalled are held again.

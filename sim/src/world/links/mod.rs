@@ -8,11 +8,10 @@ mod tests;
 
 use super::completions::{SlotKey, Slots};
 use super::network::{
-    Closed, Connection, Delivery, Frame, FrameHandle, Network, Outgoing, Scheduled, Sent, UnnoticedClose,
+    Connection, Delivery, Frame, FrameHandle, Network, Outgoing, Scheduled, Sent, UnnoticedClose,
 };
 use super::timeline::{QueueEntry, Timeline};
-use crate::ledger::loss::LossCause;
-use crate::plan::{FaultKind, LinkFault, LinkPlan};
+use crate::plan::{FaultKind, LinkFault};
 use crate::sorted::SortedMap;
 use crate::units::{FaultId, FrameNumber, NodeId, SimTime};
 
@@ -44,7 +43,7 @@ pub(super) struct Transmission {
 }
 
 pub(super) struct Links {
-    network: Network,
+    pub network: Network,
     /// When the last frame that a fault has delayed between two nodes arrives or is given up, by [`pair`].
     delayed_until: SortedMap<(NodeId, NodeId), SimTime>,
     /// By direction and channel.
@@ -69,10 +68,6 @@ impl Links {
         }
     }
 
-    pub const fn network(&self) -> &Network {
-        &self.network
-    }
-
     /// After this time, no frame that has been sent is in flight.
     pub const fn last_arrival_due(&self) -> SimTime {
         self.last_arrival_due
@@ -81,35 +76,6 @@ impl Links {
     /// Until when faults have delayed frames between two nodes, in either direction.
     pub fn delayed_until(&self, a: NodeId, b: NodeId) -> Option<SimTime> {
         self.delayed_until.get(&pair(a, b)).copied()
-    }
-
-    pub fn add(&mut self, link: LinkPlan) {
-        self.network.on_demand(link);
-    }
-
-    pub fn make_perfect(&mut self) {
-        self.network.make_perfect();
-    }
-
-    /// Marks a node as ready, and returns the connections that this opens.
-    pub fn ready(&mut self, node: NodeId) -> Vec<Connection> {
-        self.network.ready(node)
-    }
-
-    pub fn connect_ready(&mut self) -> Vec<(NodeId, Connection)> {
-        self.network.connect_ready()
-    }
-
-    pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
-        self.network.connect(node, peer)
-    }
-
-    pub fn disconnect(&mut self, node: NodeId, connection: &Connection) -> Option<Vec<(Frame, LossCause)>> {
-        self.network.disconnect(node, connection)
-    }
-
-    pub fn disconnect_crashed(&mut self, node: NodeId) -> Closed {
-        self.network.disconnect_crashed(node)
     }
 
     /// Returns whether a node notices now that a connection has closed. If not, this schedules another check.
@@ -209,11 +175,6 @@ impl Links {
         // A fault without a link number affects all links between the two nodes.
         let open = self.network.connections(from, to);
         open.filter(|connection| number.is_none_or(|number| number == connection.number)).collect()
-    }
-
-    /// Ends a link fault, and returns the frames that it delayed, for [`Self::reschedule`].
-    pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> Vec<Scheduled> {
-        self.network.end_fault(now, id)
     }
 
     /// Schedules those of the frames that are still in flight.

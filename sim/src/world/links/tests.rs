@@ -1,4 +1,5 @@
 use super::*;
+use crate::plan::LinkPlan;
 use crate::units::{Lane, Life};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -12,8 +13,8 @@ const LATENCY_US: u64 = 10_000;
 fn connected() -> (Links, Timeline, Connection) {
     let link = LinkPlan::plain(SENDER, RECEIVER, LATENCY_US);
     let mut links = Links::new(Network::new(1, 2, &[link]));
-    links.ready(RECEIVER);
-    let connection = links.ready(SENDER)[0];
+    links.network.ready(RECEIVER);
+    let connection = links.network.ready(SENDER)[0];
     (links, Timeline::default(), connection)
 }
 
@@ -70,7 +71,7 @@ fn a_delayed_frame_catches_up_when_the_fault_ends() {
     let (mut links, mut timeline, connection) = connected();
     begin_fault(&mut links, LinkFault::Delay { us: 1_000_000 });
     send(&mut links, &mut timeline, connection);
-    let delayed = links.end_fault(timeline.now(), FAULT);
+    let delayed = links.network.end_fault(timeline.now(), FAULT);
     links.reschedule(delayed, &mut timeline);
     next_frame(&mut links, &mut timeline);
     assert_eq!(timeline.now(), SimTime::from_us(LATENCY_US));
@@ -93,7 +94,7 @@ fn a_held_frame_is_lost_once_and_only_with_its_receiver() {
 fn a_dropped_connection_is_noticed_after_the_latency() {
     let (mut links, mut timeline, connection) = connected();
     assert_eq!(begin_fault(&mut links, LinkFault::DropConnection), [connection]);
-    links.disconnect(SENDER, &connection);
+    links.network.disconnect(SENDER, &connection);
     let (node, connection) = connection.other_end(SENDER);
     let mut unnoticed = UnnoticedClose { node, life: Life(0), connection, closed_at: timeline.now() };
     while !links.notice(unnoticed, false, &mut timeline) {

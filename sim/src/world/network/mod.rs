@@ -20,7 +20,7 @@ mod signal;
 mod tests;
 mod transmission;
 
-pub use connection::{Closed, Connection};
+pub use connection::Connection;
 pub use frame::{
     Frame, FrameHandle, FrameMetadata, LinkGeneration, Outgoing, REPLAYED, ReturnPath, Scheduled,
 };

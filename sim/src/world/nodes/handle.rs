@@ -88,7 +88,7 @@ impl Node {
             state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
             // The network returns the connections that open now that the node is ready.
-            for connection in world.links.ready(node) {
+            for connection in world.links.network.ready(node) {
                 world.notify_connected(node, connection);
             }
             world.protection().ready(world, node);

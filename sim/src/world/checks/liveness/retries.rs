@@ -168,7 +168,7 @@ impl Retries {
 
 impl World {
     pub(super) fn begin_retries(&mut self) {
-        self.links.make_perfect();
+        self.links.network.make_perfect();
         // The three long waits together give a program as much time as its backlog has had.
         let settle_ns = (self.plan.end_us - self.plan.quiesce_us).saturating_mul(1_000);
         let mut lifetimes_ns = settle_ns.max(end::MIN_TIMEOUT_NS) / 3;

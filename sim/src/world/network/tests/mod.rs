@@ -10,6 +10,7 @@ mod properties;
 mod quiescence;
 
 use self::Scope::{BothWays, OneWay};
+use super::connection::Closed;
 use super::*;
 use crate::ledger::loss::LossCause;
 use crate::plan::LinkFault;
