@@ -6,7 +6,6 @@ use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::explore::sweep::{
     Job, JobResult, Level, Probe, ProbedIncarnation, Runner, Settings, Survey, SweepError, Tally, explore,
-    struck,
 };
 use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, Survivors, When};
 use groundhog_sim::internal::world::probe::Point;
@@ -342,7 +341,7 @@ fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Pl
         let (tally, _) = explore(&plan, &survey, &settings, node, index..index + 1, &mut runner);
         assert_eq!(tally.failed, None);
         if let Some(finding) = tally.broken.get(invariant) {
-            return struck(&plan, &finding.deaths);
+            return finding.history.added_to(&plan);
         }
     }
     panic!("{bug} is not found");

@@ -81,7 +81,8 @@ pub fn explore(
         findings: Findings::default(),
     };
     let stopped = explorer.run_all_depths(node, points).err();
-    (Tally { levels: explorer.tally.levels, ..explorer.findings.into_tally() }, stopped)
+    let Findings { broken, cut, failed } = explorer.findings;
+    (Tally { levels: explorer.tally.levels, broken, cut, failed }, stopped)
 }
 
 impl Explorer<'_> {

@@ -1,13 +1,14 @@
 //! The faults that a sweep adds to a plan, and what the runs with them have found.
 
 use super::crash::{SweptCrash, first_free_id, struck};
-use super::{JobResult, Survey, SweepFinding, Tally};
+use super::{JobResult, Survey, Tally};
 use crate::outcome::{Cut, Violation};
 use crate::plan::{DiskFault, DiskOperation, Fault, FaultKind, Plan, When};
 use crate::run::RunError;
 use crate::sorted::{SharedSort, SortedSet};
 use crate::units::{FaultId, Life, NodeId};
 use crate::world::probe::ObservedCrash;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -36,9 +37,12 @@ impl fmt::Display for SweptError {
 }
 
 /// The crashes and disk errors of one node, each in order of occurrence.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
 pub struct History {
     pub(super) crashes: Vec<SweptCrash>,
+    /// Only a [`Tally`] is stored, and its histories have no errors.
+    #[serde(skip)]
     pub(super) errors: Vec<SweptError>,
 }
 
@@ -94,13 +98,14 @@ impl fmt::Display for History {
     }
 }
 
-/// A [`SweepFinding`] whose example can have disk errors.
-#[derive(Clone, Debug)]
+/// A problem that a sweep found, with the number of runs that had it and one example.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Example {
     /// The number of runs that had the problem.
     pub runs: u64,
     /// The faults of the first such run.
+    #[serde(rename = "deaths")]
     pub history: History,
     /// A one-line description of what that run showed.
     pub saw: String,
@@ -119,6 +124,11 @@ pub struct Findings {
 }
 
 impl Findings {
+    /// The findings of a sweep without disk errors.
+    pub fn of_tally(tally: Tally) -> Self {
+        Self { broken: tally.broken, cut: tally.cut, failed: tally.failed }
+    }
+
     /// Adds the problems of a run of `plan` with `history`. Returns its result if it had none. Any other history
     /// gets no further faults.
     pub(super) fn add_run(
@@ -181,26 +191,5 @@ fn describe_cut(cut: &Cut) -> String {
         Cut::Memory { limit_bytes } => format!("the process held more than {limit_bytes} bytes"),
         Cut::Watchdog { limit_ms } => format!("a run took more than {limit_ms} ms of real time"),
         Cut::Interrupted => "it was interrupted".to_owned(),
-    }
-}
-
-impl Findings {
-    /// The findings of a sweep without disk errors.
-    pub fn of_tally(tally: Tally) -> Self {
-        let example = |SweepFinding { runs, deaths, saw }| Example {
-            runs,
-            history: History { crashes: deaths, errors: Vec::new() },
-            saw,
-        };
-        let broken = tally.broken.into_iter().map(|(invariant, finding)| (invariant, example(finding)));
-        Self { broken: broken.collect(), cut: tally.cut.map(example), failed: tally.failed.map(example) }
-    }
-
-    /// The reverse of [`Self::of_tally`]. The tally has no levels.
-    pub(super) fn into_tally(self) -> Tally {
-        let finding = |Example { runs, history, saw }| SweepFinding { runs, deaths: history.crashes, saw };
-        let broken = self.broken.into_iter().map(|(invariant, example)| (invariant, finding(example)));
-        let (cut, failed) = (self.cut.map(finding), self.failed.map(finding));
-        Tally { levels: Vec::new(), broken: broken.collect(), cut, failed }
     }
 }

@@ -38,7 +38,7 @@ pub use crate::world::probe::{Probe, ProbedIncarnation};
 pub use crash::{SweptCrash, struck};
 pub use explore::explore;
 pub use survey::Survey;
-pub use tally::{Level, SweepFinding, Tally};
+pub use tally::{Level, Tally};
 
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{DiskProfile, Plan};

@@ -1,7 +1,7 @@
 //! The results of a crash sweep: how many crash points and disk images it covered, and the problems that it
 //! found.
 
-use super::SweptCrash;
+use super::history::Example;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,17 +21,6 @@ pub struct Level {
     pub late: u64,
 }
 
-/// A problem that a sweep found, with the number of runs that had it and one example.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweepFinding {
-    /// The number of runs.
-    pub runs: u64,
-    /// The crashes of the first such run.
-    pub deaths: Vec<SweptCrash>,
-    /// A one-line description of what that run showed.
-    pub saw: String,
-}
-
 /// The results of all or part of a sweep. Partial tallies can be added in any order, which affects only the
 /// example that is kept for each finding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,11 +28,11 @@ pub struct Tally {
     /// By depth.
     pub levels: Vec<Level>,
     /// The violated invariants, by id.
-    pub broken: BTreeMap<String, SweepFinding>,
+    pub broken: BTreeMap<String, Example>,
     /// Runs that a limit cut short.
-    pub cut: Option<SweepFinding>,
+    pub cut: Option<Example>,
     /// Runs in which Groundhog itself failed, or a crash did not occur as predicted.
-    pub failed: Option<SweepFinding>,
+    pub failed: Option<Example>,
 }
 
 impl Tally {
@@ -66,12 +55,12 @@ impl Tally {
         // Each finding keeps its earlier example, and the numbers of runs add up.
         for (invariant, finding) in later.broken {
             let runs = finding.runs;
-            self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
+            self.broken.entry(invariant).or_insert(Example { runs: 0, ..finding }).runs += runs;
         }
         for (own_finding, later_finding) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
             if let Some(finding) = later_finding {
                 let runs = finding.runs;
-                own_finding.get_or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
+                own_finding.get_or_insert(Example { runs: 0, ..finding }).runs += runs;
             }
         }
     }
