@@ -15,7 +15,6 @@
 
 mod assumptions;
 mod confirm;
-mod hints;
 mod items;
 mod merge;
 mod node_ids;
@@ -33,10 +32,9 @@ mod values;
 mod weight;
 
 pub use confirm::{Flaky, ShrinkError, Stage};
-pub use hints::Hints;
 #[cfg(feature = "external")]
 pub(crate) use nodes::without_unused_nodes;
-pub use observed::shrink_with_hints;
+pub use observed::{Hints, shrink_with_hints};
 pub use runner::{CandidateResult, OutOfTime, Plans, Runner};
 pub use size::Size;
 

@@ -1,11 +1,24 @@
 //! Shrinks a plan whose runs may differ from each other, as those of an external program can.
 
 use super::search::Search;
-use super::{CandidateResult, Hints, OutOfTime, Runner, Shrunk, Size, hints, reduce, reduce_further};
+use super::{CandidateResult, OutOfTime, Runner, Shrunk, Size, nodes, reduce, reduce_further};
 use crate::plan::Plan;
 
 /// A small case with at most this many actions and faults is not worth the large removals.
 const FEW_ITEMS: usize = 5;
+
+/// Knowledge of one failure, from the events of its run. It can save most runs of the search.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Hints {
+    /// Small plans that may fail in the same way, the simplest first. The search continues from the first
+    /// one that does.
+    pub small_cases: Vec<Plan>,
+    /// Whether the violation is about a message, so that a plan without any need not be run.
+    pub needs_message: bool,
+    /// Whether ending a plan early cannot cause the violation, even if the run ended when it was found.
+    pub may_end_early: bool,
+}
 
 /// Shrinks a plan for a caller that has followed the events of the observed run.
 pub fn shrink_with_hints(
@@ -45,10 +58,21 @@ pub fn shrink_with_hints(
 }
 
 fn reduce_from_small_case(search: &mut Search<'_>, small_cases: &[Plan]) -> Result<(), OutOfTime> {
-    let is_cut_down = hints::try_small_cases(search, small_cases)?;
+    let is_cut_down = try_small_cases(search, small_cases)?;
     if is_cut_down && search.best.actions.len() + search.best.faults.len() <= FEW_ITEMS {
         reduce_further(search)
     } else {
         reduce(search)
     }
+}
+
+/// Tries the small cases, and returns whether one failed.
+fn try_small_cases(search: &mut Search<'_>, small_cases: &[Plan]) -> Result<bool, OutOfTime> {
+    // One at a time, because a case that runs beside a failing one is wasted.
+    for case in small_cases {
+        if search.accept_first_failing(vec![nodes::without_unused_nodes(case)])?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
