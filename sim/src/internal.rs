@@ -25,7 +25,7 @@ pub mod explore {
     pub mod sweep {
         pub use crate::explore::sweep::{
             Job, JobResult, Level, MOST_DEPTH, MOST_IMAGES, Probe, ProbedIncarnation, Runner, Settings,
-            Survey, SweepError, Tally, exemptions, explore, struck,
+            Survey, SweepError, Tally, exemptions, explore,
         };
 
         pub mod errors {

@@ -12,7 +12,7 @@ const DOWN_US: u64 = 20_000;
 
 /// A crash that a sweep adds to a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweptCrash {
+pub(super) struct SweptCrash {
     /// Where it strikes.
     pub at: When,
     /// The kind of crash.
@@ -61,7 +61,7 @@ impl fmt::Display for SweptCrash {
 }
 
 /// Returns the plan with these crashes added.
-pub fn struck(plan: &Plan, crashes: &[SweptCrash]) -> Plan {
+pub(super) fn struck(plan: &Plan, crashes: &[SweptCrash]) -> Plan {
     let ids = first_free_id(plan)..;
     let mut plan = plan.clone();
     plan.faults.retain(|fault| !crashes.iter().any(|crash| crash.instead_of.contains(&fault.id)));

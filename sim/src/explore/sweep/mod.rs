@@ -35,7 +35,6 @@ mod survey;
 mod tally;
 
 pub use crate::world::probe::{Probe, ProbedIncarnation};
-pub use crash::{SweptCrash, struck};
 pub use explore::explore;
 pub use survey::Survey;
 pub use tally::{Level, Tally};
