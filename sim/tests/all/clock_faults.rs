@@ -4,16 +4,14 @@
 //! future or older than its lifetime of 600 s.
 
 use crate::support::{
-    END_US, QUIESCE_US, RecordedRun, assert_faults_ended, change_burst, crash_of, disk_fault_of,
-    fault_during, instant_fault, one_way_plan, open_ended_fault, record_passing_run, record_run,
-    run_with_and_without,
+    END_US, QUIESCE_US, RECEIVER, RecordedRun, SENDER, assert_faults_ended, change_burst, crash_of,
+    disk_fault_of, fault_during, instant_fault, one_way_plan, open_ended_fault, record_passing_run,
+    record_run, run_with_and_without,
 };
 use groundhog_sim::internal::plan::{ClockFault, Death, FaultKind};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, NodeId};
+use groundhog_sim::units::FaultId;
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const FAULT_START_US: u64 = 300_000;
 const FAULT_END_US: u64 = 700_000;
 /// A clock error beyond both the tolerance and the lifetime of a message.

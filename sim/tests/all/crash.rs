@@ -1,16 +1,15 @@
 //! Tests that each kind of crash happens at each kind of crash point, and that the node recovers.
 
 use crate::support::{
-    RecordedRun, TimelineLine, assert_faults_ended, crash_of, metric_counts, one_way_plan,
+    RECEIVER, RecordedRun, TimelineLine, assert_faults_ended, crash_of, metric_counts, one_way_plan,
     record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Table;
 use groundhog_sim::internal::plan::{CrashModel, Death, Fault, Phase, When};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
+use groundhog_sim::units::{FaultId, Life, SimTime};
 
-const RECEIVER: NodeId = NodeId(1);
 const DOWN_US: u64 = 100_000;
 const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 

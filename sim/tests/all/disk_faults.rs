@@ -3,8 +3,8 @@
 //! Every fault is on the receiver's disk.
 
 use crate::support::{
-    END_US, QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, change_burst, crash_of,
-    disk_fault_of, fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run,
+    END_US, QUIESCE_US, RECEIVER, RecordedRun, application_latency, assert_faults_ended, burst, change_burst,
+    crash_of, disk_fault_of, fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run,
     record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
@@ -13,10 +13,8 @@ use groundhog_sim::internal::plan::{
     CrashModel, Death, DiskFault, DiskOperation as Op, Fault, FaultKind, When,
 };
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, Life, NodeId};
+use groundhog_sim::units::{FaultId, Life};
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const FAULT_START_US: u64 = 300_000;
 const CRASH_US: u64 = 600_000;
 const DOWN_US: u64 = 20_000;
@@ -170,9 +168,7 @@ fn with_crash(mut plan: Plan, death: Death) -> Plan {
 /// messages.
 fn run_fault_then_power_failure(kind: DiskFault, operations: &[Op], from_us: u64) -> RecordedRun {
     let mut plan = with_crash(one_way_plan(), Death::Power);
-    plan.actions.push(
-        burst(20, Class::Control).from(SENDER).to(RECEIVER).at_us(plan.quiesce_us + 200_000).with_id(7),
-    );
+    plan.actions.push(burst(20, Class::Control).at_us(plan.quiesce_us + 200_000).with_id(7));
     plan.faults.push(fault_during(FaultId(0), from_us..REBOOT_US, every_operation(operations, kind)));
     let recorded = record_passing_run(&plan);
     assert_faults_ended(&recorded);
@@ -358,9 +354,7 @@ fn run_fault_during_reopen(kind: DiskFault, operation: Op, crash_at: When) -> Re
     let at = When::Operation { node: RECEIVER, life: Life(1), operation: 0, phase };
     let disk_fault = first_operations(1, &[operation], kind);
     plan.faults.push(Fault::new(FaultId(0), at, disk_fault, None));
-    plan.actions.push(
-        burst(20, Class::Control).from(SENDER).to(RECEIVER).at_us(plan.quiesce_us + 200_000).with_id(7),
-    );
+    plan.actions.push(burst(20, Class::Control).at_us(plan.quiesce_us + 200_000).with_id(7));
     let recorded = record_passing_run(&plan);
     assert_faults_ended(&recorded);
     assert_eq!(recorded.faulty_disk_results(), 1, "{operation:?}");

@@ -4,16 +4,14 @@
 //! admitted.
 
 use crate::support::{
-    QUIESCE_US, RecordedRun, application_latency, burst, fault_during, one_way_plan, open_ended_fault,
-    record_passing_run, record_run, run_with_and_without,
+    QUIESCE_US, RECEIVER, RecordedRun, SENDER, application_latency, burst, fault_during, one_way_plan,
+    open_ended_fault, record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{FaultKind, LinkFault};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, NodeId};
+use groundhog_sim::units::FaultId;
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const FAULT_START_US: u64 = 300_000;
 const FAULT_END_US: u64 = 700_000;
 
@@ -152,8 +150,7 @@ fn a_stalled_channel_blocks_only_its_class() {
         let mut plan = one_way_plan();
         // Every class sends 30 messages during the fault.
         for (id, class) in (10..).zip(Class::ALL) {
-            let action =
-                burst(30, class).from(SENDER).to(RECEIVER).at_us(310_000).every_us(2_000).with_id(id);
+            let action = burst(30, class).at_us(310_000).every_us(2_000).with_id(id);
             plan.actions.push(action);
         }
         let (faulted, fault_free) = run_with_fault(&plan, forward(kind));

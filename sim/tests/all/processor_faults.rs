@@ -1,17 +1,15 @@
 //! Tests stalled handlers, slow processors and processing costs.
 
 use crate::support::{
-    QUIESCE_US, RecordedRun, application_latency, assert_faults_ended, burst, fault_during, one_way_plan,
-    open_ended_fault, record_passing_run, record_run, run_with_and_without,
+    QUIESCE_US, RECEIVER, RecordedRun, application_latency, assert_faults_ended, burst, fault_during,
+    one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::FaultKind;
 use groundhog_sim::internal::protections::streams::OwnFault;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, NodeId};
+use groundhog_sim::units::FaultId;
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const FAULT_START_US: u64 = 300_000;
 const FAULT_END_US: u64 = 700_000;
 /// By this time, a handler call that began before the fault has returned.
@@ -20,8 +18,7 @@ const STALLED_US: u64 = FAULT_START_US + 5_000;
 /// A plan that sends two classes concurrently for a second.
 fn two_class_plan() -> Plan {
     let mut plan = one_way_plan();
-    let action =
-        burst(200, Class::Control).from(SENDER).to(RECEIVER).at_us(102_000).every_us(5_000).with_id(10);
+    let action = burst(200, Class::Control).at_us(102_000).every_us(5_000).with_id(10);
     plan.actions.push(action);
     plan
 }
@@ -112,8 +109,8 @@ fn more_cores_verify_more_at_once() {
     let mut plan = one_way_plan();
     // Verification takes 3 ms, so with three classes at once the processor is the bottleneck.
     plan.profile.costs.verification_ns = 3_000_000;
-    plan.actions.push(burst(50, Class::Control).from(SENDER).to(RECEIVER).at_us(102_000).with_id(10));
-    plan.actions.push(burst(50, Class::Storage).from(SENDER).to(RECEIVER).at_us(102_000).with_id(11));
+    plan.actions.push(burst(50, Class::Control).at_us(102_000).with_id(10));
+    plan.actions.push(burst(50, Class::Storage).at_us(102_000).with_id(11));
     let last_dispatch_us = |cores: u8| {
         let mut plan = plan.clone();
         plan.nodes[1].cores = cores;

@@ -1,16 +1,14 @@
 //! Tests quotas: what passes, what is refused, and the effect of disk failures and crashes.
 
 use crate::support::{
-    RecordedRun, burst, crash_of, fault_during, idle_plan, metric_counts, record_passing_run,
+    RECEIVER, RecordedRun, SENDER, burst, crash_of, fault_during, idle_plan, metric_counts,
+    record_passing_run,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{Death, DiskFault, Fault, FaultKind, When};
 use groundhog_sim::internal::protections::streams::{Config, Quota};
 use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{FaultId, NodeId};
-
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 
 const PRODUCTION: Quota = Quota {
     messages_per_s: 8,
@@ -35,8 +33,8 @@ fn refusal_count(recorded: &RecordedRun, reason: &str) -> u64 {
 fn a_long_burst_is_limited_to_the_quotas_burst_and_then_its_rate() {
     // 160 messages in 16 ms, and 100 a second later.
     let actions = [
-        burst(160, Class::Application).from(SENDER).to(RECEIVER).at_us(100_000).with_id(0),
-        burst(100, Class::Application).from(SENDER).to(RECEIVER).at_us(1_100_000).with_id(1),
+        burst(160, Class::Application).at_us(100_000).with_id(0),
+        burst(100, Class::Application).at_us(1_100_000).with_id(1),
     ];
     let recorded = record_passing_run(&plan_with_quota(2, PRODUCTION, actions.to_vec()));
     assert_eq!(recorded.dispatched_between(0, 1_000_000), 32);
@@ -51,7 +49,7 @@ fn a_long_burst_is_limited_to_the_quotas_burst_and_then_its_rate() {
 
 #[test]
 fn a_message_over_the_remaining_byte_quota_is_refused_and_a_shorter_one_passes() {
-    let message_of = |bytes| burst(1, Class::Storage).from(SENDER).to(RECEIVER).bytes(bytes);
+    let message_of = |bytes| burst(1, Class::Storage).bytes(bytes);
     // The first message leaves about 200 bytes, which is too little for the second and enough for the third.
     let limits = Quota { bytes_per_s: 100, byte_burst: 1_000, ..PRODUCTION };
     let actions = vec![
@@ -66,14 +64,8 @@ fn a_message_over_the_remaining_byte_quota_is_refused_and_a_shorter_one_passes()
 #[test]
 fn duplicates_are_not_charged() {
     // 20 messages, each sent five times, leave exactly enough of the 32 tokens for 12 more.
-    let copies = burst(20, Class::E2e)
-        .from(SENDER)
-        .to(RECEIVER)
-        .at_us(100_000)
-        .copies(5)
-        .copy_every_us(20_000)
-        .with_id(0);
-    let later = burst(12, Class::E2e).from(SENDER).to(RECEIVER).at_us(300_000).with_id(1);
+    let copies = burst(20, Class::E2e).at_us(100_000).copies(5).copy_every_us(20_000).with_id(0);
+    let later = burst(12, Class::E2e).at_us(300_000).with_id(1);
     let recorded = record_passing_run(&plan_with_quota(2, PRODUCTION, vec![copies, later]));
     assert_eq!(recorded.outcome.dispatched, 32);
     assert_eq!(recorded.outcome.counted("verdicts", "replay"), 20 * 4);
@@ -107,7 +99,7 @@ fn a_full_quota_table_admits_a_new_origin_once_another_is_replenished() {
 
 #[test]
 fn a_restart_forgets_what_an_origin_has_used() {
-    let long_burst = || burst(60, Class::Application).from(SENDER).to(RECEIVER);
+    let long_burst = || burst(60, Class::Application);
     let mut plan = plan_with_quota(
         2,
         Quota { messages_per_s: 1, ..PRODUCTION },

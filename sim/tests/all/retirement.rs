@@ -1,16 +1,16 @@
 //! Tests the retirement of spent streams. The invariants must hold after a crash or disk failure at every
 //! point of the retiring batch: no record stays missing, and no message is dispatched twice.
 
-use crate::support::{RecordedRun, burst, crash_of, idle_plan, outcome_of, record_passing_run, record_run};
+use crate::support::{
+    RECEIVER, RecordedRun, burst, crash_of, idle_plan, outcome_of, record_passing_run, record_run,
+};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
 use groundhog_sim::internal::protections::streams::Config;
 use groundhog_sim::plan::{DiskProfile, Plan};
-use groundhog_sim::units::{FaultId, Life, NodeId, SimTime};
+use groundhog_sim::units::{FaultId, Life, SimTime};
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 const PHASES: [Phase; 3] = [Phase::Before, Phase::Partly, Phase::After];
 
@@ -25,31 +25,20 @@ fn retirement_plan(disk: DiskProfile) -> Plan {
     plan.profile.disk = disk;
     plan.config.change(|config: &mut Config| config.transaction_lifetime_ms = 200);
     for (id, class) in (0..).zip(Class::ALL) {
-        let first = burst(1, class)
-            .from(SENDER)
-            .to(RECEIVER)
-            .at_us(50_000)
-            .copies(2)
-            .copy_every_us(SPENT_US)
-            .with_id(id);
+        let first = burst(1, class).at_us(50_000).copies(2).copy_every_us(SPENT_US).with_id(id);
         plan.actions.push(first);
     }
-    let retiring_message = burst(1, Class::Control)
-        .from(SENDER)
-        .to(RECEIVER)
-        .at_us(SPENT_US)
-        .copies(4)
-        .copy_every_us(20_000)
-        .with_id(4);
+    let retiring_message =
+        burst(1, Class::Control).at_us(SPENT_US).copies(4).copy_every_us(20_000).with_id(4);
     plan.actions.push(retiring_message);
-    plan.actions.push(burst(1, Class::Storage).from(SENDER).to(RECEIVER).at_us(SPENT_US + 30_000).with_id(5));
+    plan.actions.push(burst(1, Class::Storage).at_us(SPENT_US + 30_000).with_id(5));
     for (id, class) in (6..).zip(Class::ALL) {
-        plan.actions.push(burst(1, class).from(SENDER).to(RECEIVER).at_us(3_550_000).with_id(id));
+        plan.actions.push(burst(1, class).at_us(3_550_000).with_id(id));
     }
     plan.quiesce_us = 3_600_000;
     plan.end_us = 3_900_000;
     for (id, class) in (10..).zip(Class::ALL) {
-        plan.actions.push(burst(1, class).from(SENDER).to(RECEIVER).at_us(3_700_000).with_id(id));
+        plan.actions.push(burst(1, class).at_us(3_700_000).with_id(id));
     }
     plan
 }
@@ -206,7 +195,7 @@ fn a_failure_at_any_operation_undoes_a_retirement_safely() {
 fn an_engine_that_retires_never_or_too_early_is_detected_by_its_verdicts() {
     for (bug, at_us) in [("never-retired", SPENT_US), ("retired-too-early", 1_000_000)] {
         let mut plan = retirement_plan(DiskProfile::Strict);
-        plan.actions.push(burst(1, Class::E2e).from(SENDER).to(RECEIVER).at_us(at_us).with_id(20));
+        plan.actions.push(burst(1, Class::E2e).at_us(at_us).with_id(20));
         assert!(outcome_of(&plan).has_passed());
         plan.bugs = vec![bug.to_owned()];
         let outcome = outcome_of(&plan);

@@ -3,7 +3,9 @@
 //!
 //! `GROUNDHOG_STORAGE_SEEDS` sets the number of random plans.
 
-use crate::support::{burst, crash_of, disk_fault_of, idle_plan, outcome_of, record_passing_run};
+use crate::support::{
+    RECEIVER, SENDER, burst, crash_of, disk_fault_of, idle_plan, outcome_of, record_passing_run,
+};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{CrashModel, Death, DiskFault, DiskOperation, Fault, FaultKind, When};
 use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
@@ -15,8 +17,6 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const CLASSES: [Class; 2] = [Class::Control, Class::Storage];
 /// The time at which all faults end.
 const QUIESCE_US: u64 = 60_000;
@@ -43,9 +43,7 @@ fn traffic_plan() -> Plan {
     let mut plan = idle_plan(2);
     for at_us in [5_000, 20_000, 35_000, 50_000, 100_000] {
         for class in CLASSES {
-            plan.actions.push(
-                burst(2, class).from(SENDER).to(RECEIVER).at_us(at_us).with_id(plan.actions.len() as u32),
-            );
+            plan.actions.push(burst(2, class).at_us(at_us).with_id(plan.actions.len() as u32));
             let frame = FrameName { origin: SENDER, destination: RECEIVER, class, sequence: 0, copy: 0 };
             add_action(&mut plan, at_us + 8_000, SENDER, Act::Replay(Replay::of(frame, RECEIVER, None)));
         }

@@ -3,15 +3,15 @@
 //! A *store act* changes a node's files from outside, as an operator or a failing disk would. The node is
 //! usually stopped meanwhile, and finds the damage when it reopens its store.
 
-use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run, record_run};
+use crate::support::{
+    RECEIVER, RecordedRun, SENDER, action_at, burst, idle_plan, record_passing_run, record_run,
+};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::internal::plan::{Death, Fault, FaultKind, Phase, Survivors, When};
 use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
+use groundhog_sim::units::{ActionId, FaultId, Life};
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
 const ACT_US: u64 = 200_000;
 /// How long the node is usually stopped for the act.
 const STOPPED_US: u64 = 20_000;
@@ -22,10 +22,10 @@ const NOT_STOPPED: u64 = 0;
 /// the first message.
 fn plan_with_act(act: StoreAct, stopped_us: u64) -> Plan {
     let mut plan = idle_plan(2);
-    plan.actions.push(burst(3, Class::Control).from(SENDER).to(RECEIVER).at_us(50_000).with_id(0));
-    plan.actions.push(burst(3, Class::Storage).from(SENDER).to(RECEIVER).at_us(50_000).with_id(1));
-    plan.actions.push(burst(1, Class::Control).from(SENDER).to(RECEIVER).at_us(400_000).with_id(2));
-    plan.actions.push(burst(1, Class::Storage).from(SENDER).to(RECEIVER).at_us(400_000).with_id(3));
+    plan.actions.push(burst(3, Class::Control).at_us(50_000).with_id(0));
+    plan.actions.push(burst(3, Class::Storage).at_us(50_000).with_id(1));
+    plan.actions.push(burst(1, Class::Control).at_us(400_000).with_id(2));
+    plan.actions.push(burst(1, Class::Storage).at_us(400_000).with_id(3));
     let frame =
         FrameName { origin: SENDER, destination: RECEIVER, class: Class::Control, sequence: 0, copy: 0 };
     let replay = Act::Replay(Replay::of(frame, RECEIVER, None));

@@ -1,15 +1,14 @@
 //! Tests clean shutdowns, and disk errors that follow other ones.
 
 use crate::support::{
-    QUIESCE_US, RecordedRun, assert_faults_ended, disk_fault_of, fault_during, one_way_plan,
+    QUIESCE_US, RECEIVER, RecordedRun, assert_faults_ended, disk_fault_of, fault_during, one_way_plan,
     open_ended_fault, outcome_of, record_passing_run,
 };
 use groundhog_sim::internal::plan::{DiskFault, DiskOperation, FaultKind};
 use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{FaultId, NodeId};
+use groundhog_sim::units::FaultId;
 use serde_json::{Value, json};
 
-const RECEIVER: NodeId = NodeId(1);
 const SHUTDOWN_US: u64 = 320_000;
 
 fn shutdown(fields: &Value) -> FaultKind {

@@ -1,7 +1,7 @@
 //! Tests the crash sweep: a small group commit passes at every crash point, injected bugs are found, and each
 //! finding is an ordinary plan.
 
-use crate::support::{burst, idle_plan, outcome_of};
+use crate::support::{RECEIVER, SENDER, burst, idle_plan, outcome_of};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::explore::sweep::{
@@ -15,9 +15,6 @@ use groundhog_sim::run::{RunError, RunOptions, run_probed};
 use groundhog_sim::units::{FaultId, Life, NodeId};
 use std::ops::Range;
 
-const SENDER: NodeId = NodeId(0);
-const RECEIVER: NodeId = NodeId(1);
-
 /// Depths of a sweep: how many further crashes strike during the recoveries from the first.
 const NO_NESTING: u8 = 0;
 const ONE_NESTED_CRASH: u8 = 1;
@@ -29,25 +26,14 @@ fn group_commit_plan(disk: DiskProfile) -> Plan {
     let mut plan = idle_plan(2);
     plan.profile.disk = disk;
     plan.actions = (0..).zip(Class::ALL).map(|(id, class)| repeated_burst(id, class)).collect();
-    plan.actions.extend(
-        (4..)
-            .zip(Class::ALL)
-            .map(|(id, class)| burst(1, class).from(SENDER).to(RECEIVER).at_us(260_000).with_id(id)),
-    );
+    plan.actions.extend((4..).zip(Class::ALL).map(|(id, class)| burst(1, class).at_us(260_000).with_id(id)));
     plan.quiesce_us = 230_000;
     plan.end_us = 400_000;
     plan
 }
 
 fn repeated_burst(id: u32, class: Class) -> Action {
-    burst(2, class)
-        .from(SENDER)
-        .to(RECEIVER)
-        .at_us(50_000)
-        .every_us(0)
-        .copies(4)
-        .copy_every_us(40_000)
-        .with_id(id)
+    burst(2, class).at_us(50_000).every_us(0).copies(4).copy_every_us(40_000).with_id(id)
 }
 
 struct SequentialRunner {

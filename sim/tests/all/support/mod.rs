@@ -22,6 +22,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
+/// The node that sends a [`burst`], unless the test names another.
+pub const SENDER: NodeId = NodeId(0);
+/// The destination of a [`burst`], unless the test names another.
+pub const RECEIVER: NodeId = NodeId(1);
+
 /// The time at which all faults of an [`idle_plan`] end.
 pub const QUIESCE_US: u64 = 2_000_000;
 /// The time at which an [`idle_plan`] ends.
@@ -92,10 +97,11 @@ pub fn idle_plan(nodes: u16) -> Plan {
     }
 }
 
-/// Begins to build an action that sends `count` messages, by default 100 us apart.
+/// Begins to build an action that sends `count` messages, by default from [`SENDER`] to [`RECEIVER`] and 100 us
+/// apart.
 pub fn burst(count: u32, class: Class) -> BurstBuilder {
-    let burst = Burst { count, every_us: 100, ..Burst::one(NodeId(0), class) };
-    BurstBuilder { sender: NodeId(0), start_us: 0, burst }
+    let burst = Burst { count, every_us: 100, ..Burst::one(RECEIVER, class) };
+    BurstBuilder { sender: SENDER, start_us: 0, burst }
 }
 
 /// Builds an action that sends a [`Burst`]. [`with_id`](Self::with_id) finishes it.
@@ -348,7 +354,7 @@ pub fn run_with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, Recorded
 
 /// Node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 after quiescence.
 pub fn one_way_plan() -> Plan {
-    let messages = |count| burst(count, Class::Application).from(NodeId(0)).to(NodeId(1)).every_us(5_000);
+    let messages = |count| burst(count, Class::Application).every_us(5_000);
     let mut plan = idle_plan(2);
     plan.actions.push(messages(200).at_us(100_000).with_id(0));
     plan.actions.push(messages(50).at_us(QUIESCE_US + 100_000).with_id(1));
