@@ -4,16 +4,14 @@
 //! future or older than its lifetime of 600 s.
 
 use crate::support::{
-    END_US, QUIESCE_US, RECEIVER, RecordedRun, SENDER, assert_faults_ended, change_burst, crash_of,
+    END_US, FAULT_END_US, FAULT_START_US, QUIESCE_US, RECEIVER, RecordedRun, SENDER, change_burst, crash_of,
     disk_fault_of, fault_during, instant_fault, one_way_plan, open_ended_fault, record_passing_run,
-    record_run, run_with_and_without,
+    record_recovering_run, record_run, run_with_and_without, run_with_fault,
 };
 use groundhog_sim::internal::plan::{ClockFault, Death, FaultKind};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
 
-const FAULT_START_US: u64 = 300_000;
-const FAULT_END_US: u64 = 700_000;
 /// A clock error beyond both the tolerance and the lifetime of a message.
 const LARGE_ERROR_MS: i64 = 700_000;
 
@@ -74,8 +72,7 @@ fn a_forward_step_rejects_messages_as_expired_until_it_is_reversed() {
         FAULT_START_US,
         receiver_clock_fault(ClockFault::Step { by_ms: LARGE_ERROR_MS }),
     ));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!(
         clock_steps(&recorded),
         [
@@ -93,10 +90,7 @@ fn a_forward_step_rejects_messages_as_expired_until_it_is_reversed() {
 #[test]
 fn drift_offsets_the_wall_clock_while_it_lasts() {
     let drift = ClockFault::Drift { ppm: -100_000 };
-    let (faulted, fault_free) = run_with_and_without(
-        &one_way_plan(),
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(drift)),
-    );
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), receiver_clock_fault(drift));
     assert_eq!(
         clock_steps(&faulted),
         [ClockStep { at_us: QUIESCE_US, by_ms: 40 }],
@@ -119,10 +113,7 @@ fn plan_with_timeouts() -> Plan {
 #[test]
 fn a_fast_clock_shortens_sleeps_while_it_lasts() {
     let drift = ClockFault::Drift { ppm: 500_000 };
-    let (faulted, fault_free) = run_with_and_without(
-        &plan_with_timeouts(),
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(drift)),
-    );
+    let (faulted, fault_free) = run_with_fault(&plan_with_timeouts(), receiver_clock_fault(drift));
     let timeouts_us: Vec<_> = faulted.events("abandon").map(|line| line.at.as_us()).collect();
     assert_eq!(fault_free.events("abandon").count(), 0, "the timeout suffices on a correct clock");
     assert!(timeouts_us.len() > 10, "but not on one that is 50% fast: {timeouts_us:?}");
@@ -131,10 +122,7 @@ fn a_fast_clock_shortens_sleeps_while_it_lasts() {
 
 #[test]
 fn a_frozen_clock_stops_and_then_jumps_to_the_correct_time() {
-    let (faulted, fault_free) = run_with_and_without(
-        &one_way_plan(),
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(ClockFault::Freeze)),
-    );
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), receiver_clock_fault(ClockFault::Freeze));
     assert_eq!(
         clock_steps(&faulted),
         [ClockStep { at_us: FAULT_END_US, by_ms: 400 }],
@@ -148,20 +136,14 @@ fn a_clock_frozen_beyond_the_tolerance_rejects_messages_as_future_dated() {
     let mut plan = one_way_plan();
     // The clock starts 2.9 s behind, so the freeze soon takes it beyond the tolerance.
     plan.nodes[1].clock.offset_ms = -2_900;
-    let (faulted, fault_free) = run_with_and_without(
-        &plan,
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(ClockFault::Freeze)),
-    );
+    let (faulted, fault_free) = run_with_fault(&plan, receiver_clock_fault(ClockFault::Freeze));
     assert!(unverified_count(&faulted) > 0 && unverified_count(&fault_free) == 0);
     assert!(faulted.events("unverified").all(|line| (400_000..702_000).contains(&line.at.as_us())));
 }
 
 #[test]
 fn a_paused_machine_does_nothing_and_then_catches_up() {
-    let (faulted, fault_free) = run_with_and_without(
-        &one_way_plan(),
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(ClockFault::Pause)),
-    );
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), receiver_clock_fault(ClockFault::Pause));
     let receiver_events = faulted.timeline.iter().filter(|line| line.node == Some(RECEIVER));
     let while_paused: Vec<_> = receiver_events
         .filter(|line| line.at.as_us() > FAULT_START_US && line.at.as_us() < FAULT_END_US)
@@ -192,8 +174,7 @@ fn a_pause_stops_the_monotonic_clock() {
                 receiver_clock_fault(ClockFault::Pause),
             ));
         }
-        let recorded = record_passing_run(&plan);
-        assert_faults_ended(&recorded);
+        let recorded = record_recovering_run(&plan);
         recorded.events("abandon").next().expect("an admission is cancelled").at.as_us()
     };
     // The timeout of 100 ms does not advance during the pause of 400 ms.
@@ -209,8 +190,7 @@ fn messages_of_a_machine_that_loses_power_while_paused_are_all_accounted_for() {
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, pause));
     let kind = crash_of(SENDER, Death::Power, 50_000);
     plan.faults.push(open_ended_fault(FaultId(1), 500_000, kind));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!(recorded.outcome.intended, 250, "the burst goes on after the pause");
     assert_eq!(recorded.outcome.dispatched + recorded.outcome.losses.values().sum::<u64>(), 250);
     assert!(recorded.outcome.losses["not-ready"] > 0);
@@ -227,8 +207,7 @@ fn a_restored_snapshot_boots_behind_and_is_corrected() {
     // The receiver boots at 450 ms with its clock behind, until the fault ends.
     let behind = ClockFault::BehindAtBoot { by_ms: LARGE_ERROR_MS.unsigned_abs() };
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, receiver_clock_fault(behind)));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_ne!(recorded.outcome.fingerprint, with_correct_clock.outcome.fingerprint);
     assert_eq!(recorded.dispatched_between(460_000, FAULT_END_US), 0, "messages appear future-dated");
     assert!(unverified_count(&recorded) > 10 && unverified_count(&with_correct_clock) == 0);

@@ -1,8 +1,8 @@
 //! Tests that each kind of crash happens at each kind of crash point, and that the node recovers.
 
 use crate::support::{
-    RECEIVER, RecordedRun, TimelineLine, assert_faults_ended, crash_of, metric_counts, one_way_plan,
-    record_passing_run, record_run, run_with_and_without,
+    RECEIVER, RecordedRun, TimelineLine, crash_of, metric_counts, one_way_plan, record_passing_run,
+    record_recovering_run, record_run, run_with_and_without,
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Table;
@@ -122,8 +122,7 @@ fn a_crash_can_target_a_later_incarnation() {
     plan.faults.push(receiver_crash(When::Time { us: 300_000 }, Death::Process));
     let at = When::Operation { node: RECEIVER, life: Life(1), operation: 2, phase: Phase::Partly };
     plan.faults.push(Fault { id: FaultId(1), ..receiver_crash(at, Death::Power) });
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     let crashes: Vec<_> = recorded.events("died").map(|line| line.text.as_str()).collect();
     // `n1.0` is boot 0 of node 1.
     assert!(crashes[0].contains("n1.0") && crashes[0].contains("process-crash"), "{crashes:?}");
@@ -140,8 +139,7 @@ fn a_node_that_is_down_at_quiescence_boots_then() {
     let mut fault = receiver_crash(When::Time { us: 1_900_000 }, Death::Power);
     fault.kind = crash_of(RECEIVER, Death::Power, 10_000_000);
     plan.faults.push(fault);
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     let booted = recorded.events("boot").last().unwrap();
     assert_eq!((booted.at, booted.node), (SimTime::from_us(plan.quiesce_us), Some(RECEIVER)));
     assert_eq!(recorded.dispatched_between(plan.quiesce_us, plan.end_us), 50);
@@ -169,8 +167,7 @@ fn an_old_plan_ignores_a_crash_of_a_node_that_is_down() {
     let mut plan = Plan { crashes: CrashModel::oldest(), ..one_way_plan() };
     plan.faults.push(receiver_crash(When::Time { us: 300_000 }, Death::Process));
     plan.faults.push(Fault { id: FaultId(1), ..receiver_crash(When::Time { us: 350_000 }, Death::Power) });
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!(recorded.events("died").count(), 1);
     assert_eq!(recorded.events("fault").count(), 1);
 }

@@ -1,8 +1,8 @@
 //! Tests that the plan alone determines a run, regardless of threads, other runs and observers.
 
 use crate::support::{
-    action_at, assert_faults_ended, burst, change_burst, crash_of, fault_during, idle_plan, metric_counts,
-    outcome_of, record_passing_run, record_run,
+    action_at, burst, change_burst, crash_of, fault_during, idle_plan, metric_counts, outcome_of,
+    record_recovering_run, record_run,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_difference;
@@ -89,8 +89,7 @@ fn fingerprint_of(plan: &Plan) -> [u8; 32] {
 
 #[test]
 fn the_busy_plan_exercises_its_faults_and_passes() {
-    let recorded = record_passing_run(&busy_plan(1));
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&busy_plan(1));
     let verdicts = metric_counts(&recorded.outcome, "verdicts");
     let crashes = metric_counts(&recorded.outcome, "deaths");
     let losses = &recorded.outcome.losses;

@@ -3,9 +3,9 @@
 //! Every fault is on the receiver's disk.
 
 use crate::support::{
-    END_US, QUIESCE_US, RECEIVER, RecordedRun, application_latency, assert_faults_ended, burst, change_burst,
+    END_US, FAULT_START_US, QUIESCE_US, RECEIVER, RecordedRun, application_latency, burst, change_burst,
     crash_of, disk_fault_of, fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run,
-    record_run, run_with_and_without,
+    record_recovering_run, record_run, run_with_and_without, run_with_fault,
 };
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
@@ -15,7 +15,6 @@ use groundhog_sim::internal::plan::{
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life};
 
-const FAULT_START_US: u64 = 300_000;
 const CRASH_US: u64 = 600_000;
 const DOWN_US: u64 = 20_000;
 const REBOOT_US: u64 = CRASH_US + DOWN_US;
@@ -154,7 +153,7 @@ fn faults_that_wait_for_the_same_step_all_begin() {
         let kind = first_operations(1, &[operation], DiskFault::Error);
         plan.faults.push(Fault::new(id, at, kind, None));
     }
-    assert_eq!(crate::support::record_passing_run(&plan).faulty_disk_results(), 2);
+    assert_eq!(record_passing_run(&plan).faulty_disk_results(), 2);
 }
 
 /// Adds a crash of the receiver at 600 ms.
@@ -170,9 +169,7 @@ fn run_fault_then_power_failure(kind: DiskFault, operations: &[Op], from_us: u64
     let mut plan = with_crash(one_way_plan(), Death::Power);
     plan.actions.push(burst(20, Class::Control).at_us(plan.quiesce_us + 200_000).with_id(7));
     plan.faults.push(fault_during(FaultId(0), from_us..REBOOT_US, every_operation(operations, kind)));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
-    recorded
+    record_recovering_run(&plan)
 }
 
 /// The number of pending changes that the power failure lost, from a line that ends in `, N lost`.
@@ -198,8 +195,7 @@ fn a_power_failure_loses_data_after_a_lying_flush() {
         50_000..REBOOT_US,
         every_operation(ANY_OPERATION, DiskFault::LyingFlush),
     ));
-    let lying_run = record_passing_run(&plan);
-    assert_faults_ended(&lying_run);
+    let lying_run = record_recovering_run(&plan);
     assert!(changes_lost(&lying_run) > 10 * changes_lost(&honest_run).max(1));
     assert!(lying_run.outcome.deviations.get("rolled-back-by-lying-flush").is_some_and(|count| *count > 0));
     assert_eq!(honest_run.outcome.deviations.get("rolled-back-by-lying-flush"), None);
@@ -249,8 +245,7 @@ fn write_back_changes_what_survives_a_power_failure() {
     plan.faults.push(Fault::new(FaultId(9), at, kind, None));
     // The timeline's line for the power failure, which counts the changes that were lost.
     let power_failure_line = |plan: &Plan| {
-        let recorded = record_passing_run(plan);
-        assert_faults_ended(&recorded);
+        let recorded = record_recovering_run(plan);
         recorded.events("power-lost").next().unwrap().text.clone()
     };
     let without_write_back = power_failure_line(&plan);
@@ -265,8 +260,7 @@ fn write_back_changes_what_survives_a_power_failure() {
 #[test]
 fn a_slow_disk_admits_later_until_it_is_fast_again() {
     let kind = every_operation(ANY_OPERATION, DiskFault::Slow { factor: 20 });
-    let (faulted, fault_free) =
-        run_with_and_without(&one_way_plan(), fault_during(FaultId(0), FAULT_START_US..700_000, kind));
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), kind);
     assert_eq!(faulted.outcome.dispatched, fault_free.outcome.dispatched, "nothing is lost");
     let batches_in_fault = |recorded: &RecordedRun| {
         let durable = recorded.events("batch-durable");
@@ -298,8 +292,7 @@ fn a_slow_disk_admits_later_until_it_is_fast_again() {
 fn a_stuck_disk_completes_or_fails_its_operations_when_the_fault_ends() {
     for fails in [false, true] {
         let kind = every_operation(ANY_OPERATION, DiskFault::Stuck { fails });
-        let (faulted, fault_free) =
-            run_with_and_without(&one_way_plan(), fault_during(FaultId(0), FAULT_START_US..700_000, kind));
+        let (faulted, fault_free) = run_with_fault(&one_way_plan(), kind);
         let disk_events = faulted.events_at(RECEIVER, "disk");
         let while_stuck = disk_events.filter(|line| (302_000..700_000).contains(&line.at.as_us()));
         assert_eq!(while_stuck.count(), 0, "no answer while it is stuck");
@@ -319,8 +312,7 @@ fn a_disk_that_is_stuck_at_quiescence_answers_then() {
         let mut plan = one_way_plan();
         let kind = every_operation(ANY_OPERATION, DiskFault::Stuck { fails });
         plan.faults.push(open_ended_fault(FaultId(0), FAULT_START_US, kind));
-        let recorded = record_passing_run(&plan);
-        assert_faults_ended(&recorded);
+        let recorded = record_recovering_run(&plan);
         assert_eq!(recorded.dispatched_between(302_000, QUIESCE_US), 0);
         assert_eq!(recorded.faulty_disk_results() > 0, fails);
         assert_eq!(recorded.dispatched_between(plan.quiesce_us + 100_000, plan.end_us), 50);
@@ -339,8 +331,7 @@ fn an_operation_in_flight_at_quiescence_is_not_affected() {
     plan.actions.retain(|action| action.id.0 == 0);
     let kind = every_operation(ANY_OPERATION, DiskFault::FailedFlush);
     plan.faults.push(fault_during(FaultId(0), plan.quiesce_us - 500..plan.quiesce_us, kind));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!((recorded.faulty_disk_results(), failed_batches(&recorded)), (0, 0));
 }
 
@@ -355,8 +346,7 @@ fn run_fault_during_reopen(kind: DiskFault, operation: Op, crash_at: When) -> Re
     let disk_fault = first_operations(1, &[operation], kind);
     plan.faults.push(Fault::new(FaultId(0), at, disk_fault, None));
     plan.actions.push(burst(20, Class::Control).at_us(plan.quiesce_us + 200_000).with_id(7));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!(recorded.faulty_disk_results(), 1, "{operation:?}");
     assert!(recorded.events("dispatch").filter(|line| line.text.contains("/control#")).count() == 20);
     recorded

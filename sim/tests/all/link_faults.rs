@@ -4,16 +4,12 @@
 //! admitted.
 
 use crate::support::{
-    QUIESCE_US, RECEIVER, RecordedRun, SENDER, application_latency, burst, fault_during, one_way_plan,
-    open_ended_fault, record_passing_run, record_run, run_with_and_without,
+    FAULT_END_US, FAULT_START_US, QUIESCE_US, RECEIVER, RecordedRun, SENDER, application_latency, burst,
+    one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without, run_with_fault,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::{FaultKind, LinkFault};
-use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
-
-const FAULT_START_US: u64 = 300_000;
-const FAULT_END_US: u64 = 700_000;
 
 /// A fault of the direction in which the messages travel.
 fn forward(fault: LinkFault) -> FaultKind {
@@ -27,11 +23,6 @@ fn reverse(fault: LinkFault) -> FaultKind {
 
 fn both_ways(fault: LinkFault) -> FaultKind {
     FaultKind::Link { from: SENDER, to: RECEIVER, number: None, one_way: false, fault }
-}
-
-/// Runs `plan` with and without this fault, which lasts from 300 to 700 ms.
-fn run_with_fault(plan: &Plan, kind: FaultKind) -> (RecordedRun, RecordedRun) {
-    run_with_and_without(plan, fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, kind))
 }
 
 fn lost_to(recorded: &RecordedRun, cause: &str) -> u64 {

@@ -1,8 +1,9 @@
 //! Tests stalled handlers, slow processors and processing costs.
 
 use crate::support::{
-    QUIESCE_US, RECEIVER, RecordedRun, application_latency, assert_faults_ended, burst, fault_during,
-    one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without,
+    FAULT_END_US, FAULT_START_US, QUIESCE_US, RECEIVER, RecordedRun, application_latency, burst,
+    fault_during, one_way_plan, open_ended_fault, record_passing_run, record_recovering_run, record_run,
+    run_with_fault,
 };
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::FaultKind;
@@ -10,8 +11,6 @@ use groundhog_sim::internal::protections::streams::OwnFault;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
 
-const FAULT_START_US: u64 = 300_000;
-const FAULT_END_US: u64 = 700_000;
 /// By this time, a handler call that began before the fault has returned.
 const STALLED_US: u64 = FAULT_START_US + 5_000;
 
@@ -32,10 +31,7 @@ fn handled_count(recorded: &RecordedRun, class: Class, from_us: u64, until_us: u
 #[test]
 fn a_stalled_handler_blocks_only_its_class_and_then_resumes() {
     let stall = OwnFault::StallHandler { node: RECEIVER, class: Class::Application }.into();
-    let (faulted, fault_free) = run_with_and_without(
-        &two_class_plan(),
-        fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, stall),
-    );
+    let (faulted, fault_free) = run_with_fault(&two_class_plan(), stall);
     let handled_in_fault =
         |recorded: &RecordedRun, class| handled_count(recorded, class, STALLED_US, FAULT_END_US);
     assert_eq!(handled_in_fault(&faulted, Class::Application), 0);
@@ -62,8 +58,7 @@ fn overlapping_handler_stalls_last_until_the_later_one_ends_at_quiescence() {
     let mut plan = two_class_plan();
     plan.faults.push(fault_during(FaultId(0), FAULT_START_US..500_000, stall()));
     plan.faults.push(open_ended_fault(FaultId(1), 400_000, stall()));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
+    let recorded = record_recovering_run(&plan);
     assert_eq!(handled_count(&recorded, Class::Application, STALLED_US, QUIESCE_US), 0);
     assert_eq!(recorded.outcome.dispatched, recorded.outcome.intended);
 }
@@ -71,8 +66,7 @@ fn overlapping_handler_stalls_last_until_the_later_one_ends_at_quiescence() {
 #[test]
 fn a_slow_processor_verifies_later_until_it_is_fast_again() {
     let slow = FaultKind::SlowProcessor { node: RECEIVER, factor: 200 };
-    let (faulted, fault_free) =
-        run_with_and_without(&one_way_plan(), fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, slow));
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), slow);
     let dispatched_in_fault =
         |recorded: &RecordedRun| recorded.dispatched_between(FAULT_START_US, FAULT_END_US);
     assert!(

@@ -1,8 +1,8 @@
 //! Tests clean shutdowns, and disk errors that follow other ones.
 
 use crate::support::{
-    QUIESCE_US, RECEIVER, RecordedRun, assert_faults_ended, disk_fault_of, fault_during, one_way_plan,
-    open_ended_fault, outcome_of, record_passing_run,
+    QUIESCE_US, RECEIVER, RecordedRun, disk_fault_of, fault_during, one_way_plan, open_ended_fault,
+    outcome_of, record_passing_run, record_recovering_run,
 };
 use groundhog_sim::internal::plan::{DiskFault, DiskOperation, FaultKind};
 use groundhog_sim::plan::Plan;
@@ -23,9 +23,7 @@ fn run_shutdown(disk_hangs_until_us: u64) -> RecordedRun {
     let stuck = disk_fault_of(RECEIVER, DiskFault::Stuck { fails: false }, &[], 0);
     plan.faults.push(fault_during(FaultId(0), 300_000..disk_hangs_until_us, stuck));
     plan.faults.push(open_ended_fault(FaultId(1), SHUTDOWN_US, shutdown(&json!({}))));
-    let recorded = record_passing_run(&plan);
-    assert_faults_ended(&recorded);
-    recorded
+    record_recovering_run(&plan)
 }
 
 fn exit_us(recorded: &RecordedRun) -> u64 {

@@ -27,6 +27,10 @@ pub const SENDER: NodeId = NodeId(0);
 /// The destination of a [`burst`], unless the test names another.
 pub const RECEIVER: NodeId = NodeId(1);
 
+/// The time at which the fault of [`run_with_fault`] begins.
+pub const FAULT_START_US: u64 = 300_000;
+/// The time at which that fault ends.
+pub const FAULT_END_US: u64 = 700_000;
 /// The time at which all faults of an [`idle_plan`] end.
 pub const QUIESCE_US: u64 = 2_000_000;
 /// The time at which an [`idle_plan`] ends.
@@ -269,6 +273,13 @@ pub fn record_passing_run(plan: &Plan) -> RecordedRun {
     recorded
 }
 
+/// Like [`record_passing_run`], and also asserts that the faults ended.
+pub fn record_recovering_run(plan: &Plan) -> RecordedRun {
+    let recorded = record_passing_run(plan);
+    assert_faults_ended(&recorded);
+    recorded
+}
+
 /// Asserts that every invariant held and the run completed. Prints the end of the timeline otherwise.
 pub fn assert_passed(recorded: &RecordedRun) {
     let RecordedRun { outcome, timeline } = recorded;
@@ -331,13 +342,10 @@ pub fn open_ended_fault(id: FaultId, from_us: u64, kind: FaultKind) -> Fault {
 /// Runs `plan` with and without `fault`, and returns the runs in that order. Asserts that both pass, that the
 /// fault began, ended and changed the run, and that messages sent after quiescence are dispatched.
 pub fn run_with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, RecordedRun) {
-    let fault_free = record_run(plan);
-    assert_passed(&fault_free);
+    let fault_free = record_passing_run(plan);
     let mut faulty_plan = plan.clone();
     faulty_plan.faults.push(fault);
-    let faulted = record_run(&faulty_plan);
-    assert_passed(&faulted);
-    assert_faults_ended(&faulted);
+    let faulted = record_recovering_run(&faulty_plan);
     assert_eq!(faulted.events("fault").count(), 1, "the fault began");
     assert_ne!(faulted.outcome.fingerprint, fault_free.outcome.fingerprint, "the fault changes the run");
     // Messages that the fault delayed are dispatched before the first message after quiescence is sent.
@@ -350,6 +358,11 @@ pub fn run_with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, Recorded
         "what is sent after quiescence is dispatched"
     );
     (faulted, fault_free)
+}
+
+/// Runs `plan` with and without this fault, which lasts from 300 to 700 ms.
+pub fn run_with_fault(plan: &Plan, kind: FaultKind) -> (RecordedRun, RecordedRun) {
+    run_with_and_without(plan, fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, kind))
 }
 
 /// Node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 after quiescence.
