@@ -4,13 +4,13 @@
 //! shrinker reduces [`large_plan`] to. No simulation runs. A result is *one-minimal* if removing any single
 //! action or fault loses the violation.
 
-use crate::support::crash_of;
+use crate::support::{crash_of, open_ended_fault};
 use groundhog_sim::internal::explore::SCHEDULE_SEEDS;
 use groundhog_sim::internal::explore::shrink::{
     CandidateResult, Flaky, Hints, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, Stage, shrink,
     shrink_with_hints,
 };
-use groundhog_sim::internal::plan::{Death, Fault, FaultKind, When};
+use groundhog_sim::internal::plan::{ClockFault, Death, Fault, FaultKind};
 use groundhog_sim::internal::protections::streams::Act;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Crypto, Plan};
@@ -34,17 +34,19 @@ struct FakeRunner<'f> {
     runs: u64,
     /// The number of runs after which the deadline has passed.
     run_limit: u64,
+    /// Whether violations occur at the very end of a run, rather than in its middle.
+    violates_at_end: bool,
 }
 
 impl<'f> FakeRunner<'f> {
     fn new(violates: &'f dyn Fn(&Plan) -> Option<&'static str>) -> Self {
-        Self { violates, fingerprint: &|_, _| 1, runs: 0, run_limit: u64::MAX }
+        Self { violates, fingerprint: &|_, _| 1, runs: 0, run_limit: u64::MAX, violates_at_end: false }
     }
 
     fn fake_run(&mut self, invariant: &str, plan: &Plan) -> CandidateResult {
         assert!(plan.check().is_ok(), "only plans are run: {:?}", plan.check());
         self.runs += 1;
-        let at = SimTime::from_us(plan.end_us / 2);
+        let at = SimTime::from_us(if self.violates_at_end { plan.end_us } else { plan.end_us / 2 });
         let violation = |invariant| Violation { invariant, at, node: None, saw: "twice".to_owned() };
         CandidateResult {
             fingerprint: [(self.fingerprint)(plan, self.runs); 32],
@@ -88,9 +90,8 @@ fn large_plan() -> Plan {
     plan.quiesce_us = plan.end_us / 2;
     for id in 0..8 {
         let node = NodeId(id % nodes);
-        let at = When::Time { us: 1_000 * u64::from(id) };
         let kind = crash_of(node, Death::Power, 4_321);
-        plan.faults.push(Fault::new(FaultId(id.into()), at, kind, None));
+        plan.faults.push(open_ended_fault(FaultId(id.into()), 1_000 * u64::from(id), kind));
     }
     plan
 }
@@ -268,36 +269,14 @@ fn a_violation_that_occurs_without_the_bug_is_a_different_failure() {
 #[test]
 fn a_violation_at_the_end_of_the_run_keeps_the_time_after_quiescence() {
     let violates = |plan: &Plan| has_actions(plan, &[3]).then_some(INVARIANT);
-    /// Reports every violation at the very end of its run.
-    struct AtTheEnd<'f>(FakeRunner<'f>);
-    impl Runner for AtTheEnd<'_> {
-        fn first_broken(
-            &mut self,
-            invariant: &str,
-            plans: &mut Plans<'_>,
-        ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
-            let found = self.0.first_broken(invariant, plans)?;
-            Ok(found.map(|(number, result)| (number, move_violation_to_end(result))))
-        }
-        fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
-            self.0.run(invariant, plan).map(move_violation_to_end)
-        }
-    }
-    fn move_violation_to_end(mut result: CandidateResult) -> CandidateResult {
-        let covered = result.covered;
-        if let Some(broken) = &mut result.broken {
-            broken.at = covered;
-        }
-        result
-    }
     let original = large_plan();
-    let shrunk = shrink(&original, INVARIANT, &mut AtTheEnd(FakeRunner::new(&violates)), None);
-    let shrunk = shrunk.expect("it shrinks").plan;
+    let new_runner = || FakeRunner { violates_at_end: true, ..FakeRunner::new(&violates) };
+    let shrunk = shrink(&original, INVARIANT, &mut new_runner(), None).expect("it shrinks").plan;
     assert!(shrunk.end_us - shrunk.quiesce_us >= original.end_us - original.quiesce_us);
     assert_only_actions(&shrunk, &[3]);
 
     // The run of an external program ends at its violation, which does not make that depend on the end.
-    let mut runner = AtTheEnd(FakeRunner::new(&violates));
+    let mut runner = new_runner();
     let observed = runner.run(INVARIANT, &original).expect("it runs");
     let mut hints = Hints::default();
     hints.may_end_early = true;
@@ -395,22 +374,15 @@ fn a_burst_loses_the_messages_that_came_too_early() {
 fn shrinking_keeps_clock_errors_within_the_tolerance() {
     let mut skewed = large_plan();
     let step = |id, by_ms| {
-        Fault::new(
-            FaultId(id),
-            When::Time { us: u64::from(id) },
-            FaultKind::Clock {
-                node: NodeId(1),
-                fault: groundhog_sim::internal::plan::ClockFault::Step { by_ms },
-            },
-            None,
-        )
+        let kind = FaultKind::Clock { node: NodeId(1), fault: ClockFault::Step { by_ms } };
+        open_ended_fault(FaultId(id), u64::from(id), kind)
     };
     skewed.faults = vec![step(1, 2_000), step(2, -2_000), step(3, 2_000)];
     // Without the second step the clock is wrong by four seconds, beyond the tolerance of three.
     let violates = |plan: &Plan| has_faults(plan, &[1, 3]).then_some(INVARIANT);
     let shrunk = shrink(&skewed, INVARIANT, &mut FakeRunner::new(&violates), None).expect("it shrinks");
     let by_ms = |fault: &Fault| match fault.kind {
-        FaultKind::Clock { fault: groundhog_sim::internal::plan::ClockFault::Step { by_ms }, .. } => by_ms,
+        FaultKind::Clock { fault: ClockFault::Step { by_ms }, .. } => by_ms,
         _ => 0,
     };
     let total_error_ms: i64 = shrunk.plan.faults.iter().map(by_ms).sum::<i64>().abs();
