@@ -22,48 +22,52 @@ use tokio::runtime::Runtime;
 /// Paths chosen to conflict: files, a directory, and names below a directory, a missing directory and a file.
 const PATHS: [&str; 9] = ["", "a", "b", "d", "d/x", "d/y", "d/e", "missing/z", "a/under"];
 
-/// An index into [`PATHS`].
-type PathIndex = usize;
+/// The handle in a generated request, which [`with_handle`] replaces.
+const PLACEHOLDER: FileHandle = FileHandle(0);
+
 /// An index into the files opened so far, [`DiskPair::files`].
 type FileIndex = usize;
 
 /// One request, in a form that applies to both disks.
 #[derive(Clone, Debug)]
 enum Operation {
-    Create(PathIndex),
-    Open(PathIndex),
-    Write {
-        file: FileIndex,
-        offset: u64,
-        length: usize,
-        first_byte: u8,
-    },
-    Flush(FileIndex),
-    Read(FileIndex),
-    Length(FileIndex),
-    Close(FileIndex),
-    Rename {
-        from: PathIndex,
-        to: PathIndex,
-    },
-    Remove(PathIndex),
-    CreateDirectory(PathIndex),
-    RemoveDirectory(PathIndex),
-    List(PathIndex),
-    FlushDirectory(PathIndex),
-    Lock(PathIndex),
-    /// Closes the lock at this index of [`DiskPair::locks`].
-    Unlock(usize),
-    /// A request whose placeholder handle is replaced by that of `file`.
-    File {
+    /// A request whose placeholder handle, if it has one, is replaced by that of `file`.
+    Request {
         file: FileIndex,
         request: DiskRequest,
     },
+    Close(FileIndex),
+    /// Closes the lock at this index of [`DiskPair::locks`].
+    Unlock(usize),
 }
 
-/// Generates a request of the file API. Its handle is a placeholder, which [`with_handle`] replaces.
+/// Generates a request outside the file API. Offsets and lengths favour 0 and the sector size of 512 bytes.
+fn basic_request() -> impl Strategy<Value = DiskRequest> {
+    let file = PLACEHOLDER;
+    let path = || prop::sample::select(&PATHS[..]).prop_map(DiskPath::new);
+    let offset = prop_oneof![3 => Just(0), 1 => Just(1), 1 => Just(512), 1 => 0_u64..5_000];
+    let length = prop_oneof![Just(0_usize), Just(512), 1_usize..2_000];
+    let bytes = (any::<u8>(), length).prop_map(|(first_byte, length)| counting_bytes(first_byte, length));
+    prop_oneof![
+        6 => path().prop_map(|path| DiskRequest::Create { path }),
+        4 => path().prop_map(|path| DiskRequest::Open { path }),
+        6 => (offset, bytes).prop_map(move |(offset, bytes)| DiskRequest::Write { file, offset, bytes }),
+        1 => Just(DiskRequest::Flush { file }),
+        4 => Just(DiskRequest::Read { file }),
+        2 => Just(DiskRequest::Length { file }),
+        5 => (path(), path()).prop_map(|(from, to)| DiskRequest::Rename { from, to }),
+        3 => path().prop_map(|path| DiskRequest::Remove { path }),
+        4 => path().prop_map(|path| DiskRequest::CreateDirectory { path }),
+        4 => path().prop_map(|path| DiskRequest::RemoveDirectory { path }),
+        3 => path().prop_map(|path| DiskRequest::List { path }),
+        1 => path().prop_map(|path| DiskRequest::FlushDirectory { path }),
+        2 => path().prop_map(|path| DiskRequest::LockDirectory { path }),
+    ]
+}
+
+/// Generates a request of the file API.
 fn file_request() -> impl Strategy<Value = DiskRequest> {
-    let file = FileHandle(0);
+    let file = PLACEHOLDER;
     let open = (prop::sample::select(&PATHS[..]), any::<[bool; 4]>()).prop_map(
         |(path, [create, new, truncate, dsync])| {
             let options = OpenOptions::new().create(create).create_new(new).truncate(truncate).dsync(dsync);
@@ -98,7 +102,11 @@ fn counting_bytes(first_byte: u8, length: usize) -> Bytes {
 
 fn with_handle(request: &DiskRequest, handle: FileHandle) -> DiskRequest {
     let mut request = request.clone();
-    if let DiskRequest::Append { file, .. }
+    if let DiskRequest::Write { file, .. }
+    | DiskRequest::Flush { file }
+    | DiskRequest::Read { file }
+    | DiskRequest::Length { file }
+    | DiskRequest::Append { file, .. }
     | DiskRequest::ReadAt { file, .. }
     | DiskRequest::SetLen { file, .. }
     | DiskRequest::FlushData { file } = &mut request
@@ -108,29 +116,13 @@ fn with_handle(request: &DiskRequest, handle: FileHandle) -> DiskRequest {
     request
 }
 
-/// Generates any operation. Offsets and lengths favour 0 and the sector size of 512 bytes.
+/// Generates any operation.
 fn operation() -> impl Strategy<Value = Operation> {
-    let path = 0..PATHS.len();
     let file = 0_usize..6;
-    let offset = prop_oneof![3 => Just(0), 1 => Just(1), 1 => Just(512), 1 => 0_u64..5_000];
-    let length = prop_oneof![Just(0_usize), Just(512), 1_usize..2_000];
-    let write = (file.clone(), offset, length, any::<u8>());
+    let request = prop_oneof![3 => basic_request(), 2 => file_request()];
     prop_oneof![
-        6 => path.clone().prop_map(Operation::Create),
-        4 => path.clone().prop_map(Operation::Open),
-        6 => write.prop_map(|(file, offset, length, first_byte)| Operation::Write { file, offset, length, first_byte }),
-        1 => file.clone().prop_map(Operation::Flush),
-        4 => file.clone().prop_map(Operation::Read),
-        2 => file.clone().prop_map(Operation::Length),
+        75 => (file.clone(), request).prop_map(|(file, request)| Operation::Request { file, request }),
         2 => file.clone().prop_map(Operation::Close),
-        5 => (path.clone(), path.clone()).prop_map(|(from, to)| Operation::Rename { from, to }),
-        3 => path.clone().prop_map(Operation::Remove),
-        4 => path.clone().prop_map(Operation::CreateDirectory),
-        4 => path.clone().prop_map(Operation::RemoveDirectory),
-        3 => path.clone().prop_map(Operation::List),
-        1 => path.clone().prop_map(Operation::FlushDirectory),
-        2 => path.prop_map(Operation::Lock),
-        30 => (file.clone(), file_request()).prop_map(|(file, request)| Operation::File { file, request }),
         1 => file.prop_map(Operation::Unlock),
     ]
 }
@@ -212,66 +204,36 @@ impl DiskPair {
         index.map_or((FileHandle(u64::MAX), FileHandle(u64::MAX)), |index| self.files[index])
     }
 
-    /// Sends the same request to both disks. `request` receives each disk's own handle.
-    fn send(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
+    /// Sends the same request to both disks, each with its own handle.
+    fn send(&mut self, file: Option<usize>, request: &DiskRequest) -> Answers {
         let (real, simulated) = self.handles(file);
-        let real_answer = self.runtime.block_on(self.real.disk(request(real)));
-        (real_answer.map_err(|error| error.kind), self.simulated.apply(request(simulated)))
-    }
-
-    /// Sends both disks the same request for one path.
-    fn send_for_path(&mut self, index: usize, request: fn(DiskPath) -> DiskRequest) -> Answers {
-        self.send(None, |_| request(DiskPath::new(PATHS[index])))
+        let real_answer = self.runtime.block_on(self.real.disk(with_handle(request, real)));
+        (real_answer.map_err(|error| error.kind), self.simulated.apply(with_handle(request, simulated)))
     }
 
     /// Whether the result differs between real file systems, and so must not be compared.
-    fn is_unspecified(&self, operation: &Operation) -> bool {
-        let real_path = |index: usize| self.base.path().join(PATHS[index]);
-        match *operation {
-            Operation::Open(path) => real_path(path).is_dir(),
-            Operation::Rename { from, to } => real_path(from).is_dir() || PATHS[to].is_empty(),
-            Operation::FlushDirectory(path) => real_path(path).is_file(),
+    fn is_unspecified(&self, request: &DiskRequest) -> bool {
+        let real_path = |path: &DiskPath| self.base.path().join(path.as_str());
+        match request {
+            DiskRequest::Open { path } => real_path(path).is_dir(),
+            DiskRequest::Rename { from, to } => real_path(from).is_dir() || *to == DiskPath::root(),
+            DiskRequest::FlushDirectory { path } => real_path(path).is_file(),
             _ => false,
         }
     }
 
     /// Performs an operation on both disks. Returns `None` if there is nothing to compare.
     fn apply(&mut self, operation: &Operation) -> Option<Answers> {
-        if self.is_unspecified(operation) {
-            return None;
+        match operation {
+            Operation::Request { request, .. } if self.is_unspecified(request) => None,
+            Operation::Request { file, request } => {
+                let answers = self.send(Some(*file), request);
+                let is_lock = matches!(request, DiskRequest::LockDirectory { .. });
+                Some(self.store_handles(answers, if is_lock { HandleKind::Lock } else { HandleKind::File }))
+            }
+            Operation::Close(file) => self.close(self.files.get(*file).copied()),
+            Operation::Unlock(lock) => self.close(self.locks.get(*lock).copied()),
         }
-        let answers = match *operation {
-            Operation::Create(index) => self.send_for_path(index, |path| DiskRequest::Create { path }),
-            Operation::Open(index) => self.send_for_path(index, |path| DiskRequest::Open { path }),
-            Operation::Remove(index) => self.send_for_path(index, |path| DiskRequest::Remove { path }),
-            Operation::CreateDirectory(index) => {
-                self.send_for_path(index, |path| DiskRequest::CreateDirectory { path })
-            }
-            Operation::RemoveDirectory(index) => {
-                self.send_for_path(index, |path| DiskRequest::RemoveDirectory { path })
-            }
-            Operation::List(index) => self.send_for_path(index, |path| DiskRequest::List { path }),
-            Operation::FlushDirectory(index) => {
-                self.send_for_path(index, |path| DiskRequest::FlushDirectory { path })
-            }
-            Operation::Lock(index) => self.send_for_path(index, |path| DiskRequest::LockDirectory { path }),
-            Operation::Rename { from, to } => {
-                let path = |index: usize| DiskPath::new(PATHS[index]);
-                self.send(None, |_| DiskRequest::Rename { from: path(from), to: path(to) })
-            }
-            Operation::Write { file, offset, length, first_byte } => {
-                let bytes = counting_bytes(first_byte, length);
-                self.send(Some(file), |file| DiskRequest::Write { file, offset, bytes: bytes.clone() })
-            }
-            Operation::Flush(file) => self.send(Some(file), |file| DiskRequest::Flush { file }),
-            Operation::Read(file) => self.send(Some(file), |file| DiskRequest::Read { file }),
-            Operation::Length(file) => self.send(Some(file), |file| DiskRequest::Length { file }),
-            Operation::File { file, ref request } => self.send(Some(file), |file| with_handle(request, file)),
-            Operation::Close(file) => return self.close(self.files.get(file).copied()),
-            Operation::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
-        };
-        let kind = if matches!(operation, Operation::Lock(_)) { HandleKind::Lock } else { HandleKind::File };
-        Some(self.store_handles(answers, kind))
     }
 
     /// Stores newly opened handles and removes them from the results, because handle values may differ.
@@ -299,7 +261,7 @@ impl DiskPair {
 
     /// Compares everything below a directory.
     fn compare_trees(&mut self, directory: &DiskPath) -> Result<(), TestCaseError> {
-        let (real, simulated) = self.send(None, |_| DiskRequest::List { path: directory.clone() });
+        let (real, simulated) = self.send(None, &DiskRequest::List { path: directory.clone() });
         prop_assert_eq!(&real, &simulated, "{}", directory);
         let Ok(DiskAnswer::Entries(entries)) = real else { panic!("{directory} is listed") };
         for entry in entries {
@@ -308,7 +270,7 @@ impl DiskPair {
                 self.compare_trees(&path)?;
                 continue;
             }
-            let opened = self.send(None, |_| DiskRequest::Open { path: path.clone() });
+            let opened = self.send(None, &DiskRequest::Open { path: path.clone() });
             prop_assert_eq!(
                 self.store_handles(opened, HandleKind::File),
                 (Ok(DiskAnswer::Done), Ok(DiskAnswer::Done)),
@@ -316,7 +278,7 @@ impl DiskPair {
                 path
             );
             let last = self.files.len() - 1;
-            let (real, simulated) = self.send(Some(last), |file| DiskRequest::Read { file });
+            let (real, simulated) = self.send(Some(last), &DiskRequest::Read { file: PLACEHOLDER });
             prop_assert_eq!(real, simulated, "{}", path);
         }
         Ok(())
