@@ -31,7 +31,6 @@ impl Disk {
     }
 
     /// The inode number at a path. All names of one file share it.
-    #[cfg(any(test, feature = "external"))]
     pub(crate) fn inode_number(&self, path: &DiskPath) -> Option<u64> {
         self.inode_at(path).map(|inode| self.inodes[inode].number)
     }

@@ -87,7 +87,7 @@ impl Disk {
         }
     }
 
-    /// Like [`Disk::partly_choices`], for any kind of request.
+    /// The choices that a crash makes if it interrupts `request`.
     pub(crate) fn interruption_choices(&self, request: &Request) -> Vec<Choice> {
         let operation = self.latest_operation + 1;
         let Some((file, bytes)) = request.payload() else {

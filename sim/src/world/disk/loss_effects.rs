@@ -162,7 +162,7 @@ impl Disk {
             .map(|effect| effect.path.clone())
             .collect();
         let is_changed = |path: &DiskPath, state: &PathState| {
-            let is_other_file = self.inode_number_at(path) != state.inode_number;
+            let is_other_file = self.inode_number(path) != state.inode_number;
             !damaged.contains(path) && (is_other_file || self.has_other_content(path, state))
         };
         for path in self.paths_where(&before, is_changed) {
@@ -271,10 +271,6 @@ impl Disk {
         (!content.is_readable()).then(|| content.visible.comparable())
     }
 
-    fn inode_number_at(&self, path: &DiskPath) -> Option<u64> {
-        self.inode_at(path).map(|inode| self.inodes[inode].number)
-    }
-
     /// Whether a power failure can change an entry or the content of its file.
     fn is_at_risk(&self, entry: EntryId) -> bool {
         let entry = &self.entries[entry];
@@ -341,7 +337,7 @@ impl Disk {
     ) -> Vec<PendingChange> {
         let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
         let is_lost = |directory: &DiskPath| {
-            before.get(directory).is_some_and(|state| state.inode_number != self.inode_number_at(directory))
+            before.get(directory).is_some_and(|state| state.inode_number != self.inode_number(directory))
         };
         // If directories above the path were lost, the outermost of them is the explanation.
         if let Some(directory) = ancestors.filter(is_lost).last() {
