@@ -83,12 +83,9 @@ impl Disk {
 mod tests {
     use super::*;
     use crate::plan::Dice;
+    use crate::world::disk::tests::path;
     use crate::world::disk::{DiskConfig, Request};
     use groundhog_engine::host::disk::DiskRequest;
-
-    fn path(name: &str) -> DiskPath {
-        DiskPath::new(name)
-    }
 
     /// A disk with the durable file `a/sub/file` and the empty directory `b`.
     fn disk(profile: DiskProfile) -> Disk {

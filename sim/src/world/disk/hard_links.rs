@@ -40,21 +40,15 @@ impl Disk {
 mod tests {
     use super::*;
     use crate::plan::DiskProfile;
+    use crate::world::disk::tests::{DiskExt, config, path};
     use crate::world::disk::{Choice, DiskConfig, LostKind, Request};
     use groundhog_engine::host::disk::{DiskRequest, FileHandle};
 
-    fn path(name: &str) -> DiskPath {
-        DiskPath::new(name)
-    }
-
     /// A disk with the durable file `a`, and the unflushed link `b` to it.
     fn disk_with_pending_link(profile: DiskProfile) -> (Disk, FileHandle) {
-        let config = DiskConfig { profile, capacity_bytes: None, directories: Vec::new(), tag: |_| None };
-        let mut disk = Disk::new(config);
-        let Ok(DiskAnswer::File(file)) = disk.apply(&DiskRequest::Create { path: path("a") }, None) else {
-            panic!("the disk is empty");
-        };
-        disk.apply(&DiskRequest::FlushDirectory { path: DiskPath::root() }, None).unwrap();
+        let mut disk = Disk::new(DiskConfig { directories: Vec::new(), ..config(profile) });
+        let file = disk.create("a");
+        disk.flush_directory("");
         disk.execute(&Request::Link { from: path("a"), to: path("b") }, None).unwrap();
         (disk, file)
     }

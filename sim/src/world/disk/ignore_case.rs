@@ -87,27 +87,17 @@ mod tests {
     use super::*;
     use crate::plan::DiskProfile;
     use crate::world::disk::DiskConfig;
+    use crate::world::disk::tests::{DiskExt, config};
     use groundhog_engine::host::disk::DiskAnswer;
 
     /// A disk with the empty file `ab`.
     fn disk_with_file(ignores_case: bool) -> Disk {
-        let config = DiskConfig {
-            profile: DiskProfile::Strict,
-            capacity_bytes: None,
-            directories: Vec::new(),
-            tag: |_| None,
-        };
-        let mut disk = Disk::new(config);
+        let mut disk = Disk::new(DiskConfig { directories: Vec::new(), ..config(DiskProfile::Strict) });
         if ignores_case {
             disk.ignore_case();
         }
-        disk.apply(&DiskRequest::Create { path: DiskPath::new("ab") }, None).expect("created");
+        disk.create("ab");
         disk
-    }
-
-    fn rename(disk: &mut Disk, from: &str, to: &str) {
-        let request = DiskRequest::Rename { from: DiskPath::new(from), to: DiskPath::new(to) };
-        disk.apply(&request, None).expect("renamed");
     }
 
     fn list_root(disk: &mut Disk) -> Vec<String> {
@@ -125,7 +115,7 @@ mod tests {
     fn another_case_opens_the_file_only_on_a_case_insensitive_volume() {
         for ignores_case in [true, false] {
             let mut disk = disk_with_file(ignores_case);
-            rename(&mut disk, "ab", "AB");
+            disk.rename("ab", "AB");
             assert_eq!(list_root(&mut disk), ["AB"]);
             assert_eq!(can_open(&mut disk, "ab"), ignores_case);
             assert!(can_open(&mut disk, "AB"));
@@ -135,15 +125,15 @@ mod tests {
     #[test]
     fn a_rename_replaces_the_spelling_and_a_removal_forgets_it() {
         let mut disk = disk_with_file(true);
-        rename(&mut disk, "ab", "AB");
-        disk.apply(&DiskRequest::Create { path: DiskPath::new("new") }, None).expect("created");
+        disk.rename("ab", "AB");
+        disk.create("new");
         // This replaces the file that is listed as `AB`.
-        rename(&mut disk, "new", "ab");
+        disk.rename("new", "ab");
         assert_eq!(list_root(&mut disk), ["ab"]);
-        rename(&mut disk, "ab", "Ab");
+        disk.rename("ab", "Ab");
         // After the removal, a new file must not inherit the spelling `Ab`.
         disk.apply(&DiskRequest::Remove { path: DiskPath::new("aB") }, None).expect("removed");
-        disk.apply(&DiskRequest::Create { path: DiskPath::new("ab") }, None).expect("created");
+        disk.create("ab");
         assert_eq!(list_root(&mut disk), ["ab"]);
     }
 }
