@@ -81,19 +81,13 @@ fn settings_with_depth(depth: u8) -> Settings {
 }
 
 /// Explores these crash points of `node` to `depth`, and asserts that all pass.
-fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> Vec<Level> {
-    let empty_survey = Survey::default();
-    let (tally, stopped) = explore(
-        plan,
-        &empty_survey,
-        &settings_with_depth(depth),
-        node,
-        points,
-        &mut SequentialRunner::with_all_invariants(),
-    );
+fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> Tally {
+    let mut runner = SequentialRunner::with_all_invariants();
+    let settings = settings_with_depth(depth);
+    let (tally, stopped) = explore(plan, &Survey::default(), &settings, node, points, &mut runner);
     assert_eq!(stopped, None);
     assert!(tally.has_passed() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
-    tally.levels
+    tally
 }
 
 /// Explores every crash point of both nodes' first incarnations, with every crash image. Returns the numbers
@@ -109,10 +103,10 @@ fn explore_every_point(disk: DiskProfile) -> (u64, u64, u64) {
         let count = node.points.end - node.points.start;
         assert!(node.at_operations + node.at_steps < count, "some points follow results");
         assert!(node.at_operations <= 3 * node.operations);
-        let levels = explore_checked(&plan, node.node, node.points.clone(), NO_NESTING);
-        assert_eq!(levels[0].points, count, "every point is explored");
-        assert_eq!(levels[0].images, levels[0].runs, "each image is one run");
-        total.add(Tally { levels, ..Tally::default() });
+        let tally = explore_checked(&plan, node.node, node.points.clone(), NO_NESTING);
+        assert_eq!(tally.levels[0].points, count, "every point is explored");
+        assert_eq!(tally.levels[0].images, tally.levels[0].runs, "each image is one run");
+        total.add(tally);
     }
     let Level { points, images, runs, .. } = total.levels[0];
     (points, images, runs)
@@ -164,10 +158,7 @@ fn nested_crashes_during_recovery_pass_and_keep_their_coverage() {
         let index =
             points.iter().position(|point| is_at_step(point, step, 2)).expect("the step is reached twice")
                 as u64;
-        total.add(Tally {
-            levels: explore_checked(&plan, RECEIVER, index..index + 1, TWO_NESTED_CRASHES),
-            ..Tally::default()
-        });
+        total.add(explore_checked(&plan, RECEIVER, index..index + 1, TWO_NESTED_CRASHES));
     }
     println!("{:#?}", total.levels);
     assert_eq!(total.levels.len(), 3);
@@ -281,7 +272,7 @@ fn a_sweep_replaces_a_planned_crash_only_at_the_same_point() {
     // The planned crash ends the boot, so it is at the last point.
     assert_eq!((last.at, &last.own[..]), (operation(30, Phase::After), &[FaultId(3)][..]));
     let first_index = points.len() as u64 - 4;
-    let levels = explore_checked(&plan, RECEIVER, first_index..points.len() as u64, NO_NESTING);
+    let levels = explore_checked(&plan, RECEIVER, first_index..points.len() as u64, NO_NESTING).levels;
     assert_eq!(levels[0].points, 4);
     assert!(levels[0].runs >= 8);
 }
@@ -291,23 +282,14 @@ fn a_sweep_can_be_interrupted_and_its_parts_add_up() {
     let plan = group_commit_plan(DiskProfile::Strict);
     let whole = explore_checked(&plan, RECEIVER, 60..66, ONE_NESTED_CRASH);
     let mut interrupted = SequentialRunner { runs_left: 9, ..SequentialRunner::with_all_invariants() };
-    let (_, stopped) = explore(
-        &plan,
-        &Survey::default(),
-        &settings_with_depth(ONE_NESTED_CRASH),
-        RECEIVER,
-        60..66,
-        &mut interrupted,
-    );
+    let settings = settings_with_depth(ONE_NESTED_CRASH);
+    let (_, stopped) = explore(&plan, &Survey::default(), &settings, RECEIVER, 60..66, &mut interrupted);
     assert_eq!(stopped, Some(SweepError::Interrupted));
     let mut sum = Tally::default();
     for part in [60..62, 62..65, 65..66] {
-        sum.add(Tally {
-            levels: explore_checked(&plan, RECEIVER, part, ONE_NESTED_CRASH),
-            ..Tally::default()
-        });
+        sum.add(explore_checked(&plan, RECEIVER, part, ONE_NESTED_CRASH));
     }
-    assert_eq!(sum.levels, whole);
+    assert_eq!(sum.levels, whole.levels);
 }
 
 /// Sweeps a plan with this injected bug, and returns the plan for the first crash point that violates
@@ -373,21 +355,13 @@ fn assert_found(cases: &[(&str, &str, NodeId, u8)]) {
 #[test]
 fn a_violation_without_a_crash_is_reported_once_and_not_at_every_point() {
     let mut plan = group_commit_plan(DiskProfile::Strict);
-    let missing_node = Settings { nodes: vec![NodeId(2)], ..settings_with_depth(NO_NESTING) };
-    let refused = Survey::of(&plan, &missing_node, &mut SequentialRunner::with_all_invariants());
-    assert_eq!(refused, Err(SweepError::NoNode(NodeId(2))));
+    let settings = settings_with_depth(NO_NESTING);
+    let mut runner = SequentialRunner::with_all_invariants();
+    let missing_node = Settings { nodes: vec![NodeId(2)], ..settings.clone() };
+    assert_eq!(Survey::of(&plan, &missing_node, &mut runner), Err(SweepError::NoNode(NodeId(2))));
     plan.bugs = vec!["early-release".to_owned()];
-    let survey =
-        Survey::of(&plan, &settings_with_depth(NO_NESTING), &mut SequentialRunner::with_all_invariants())
-            .expect("it runs");
+    let survey = Survey::of(&plan, &settings, &mut runner).expect("it runs");
     assert!(survey.breaks("commit/release"));
-    let (tally, _) = explore(
-        &plan,
-        &survey,
-        &settings_with_depth(NO_NESTING),
-        RECEIVER,
-        80..90,
-        &mut SequentialRunner::with_all_invariants(),
-    );
+    let (tally, _) = explore(&plan, &survey, &settings, RECEIVER, 80..90, &mut runner);
     assert!(!tally.broken.is_empty() && !tally.broken.contains_key("commit/release"), "{tally:?}");
 }
