@@ -3,10 +3,10 @@
 //! The ring is a Chord overlay. A member that leaves with a *hand-off* announces its departure and hands over
 //! its mail; otherwise it disappears as in a crash.
 
-use crate::support::ring::{SECOND_US, ring_plan};
-use crate::support::{action_at, burst, record_passing_run};
+use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
+use crate::support::{action_at, burst, fault_during, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault, When};
+use groundhog_sim::internal::plan::{FaultKind, LinkFault};
 use groundhog_sim::internal::protections::streams::{Act, RingPlan, Route};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -27,14 +27,8 @@ fn send_all_to_all(plan: &mut Plan, at_us: u64) {
     for (from, to) in (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))) {
         if from != to {
             let id = u32::try_from(plan.actions.len()).unwrap();
-            plan.actions.push(
-                burst(1, Class::ALL[usize::from(to % 4)])
-                    .from(NodeId(from))
-                    .to(NodeId(to))
-                    .at_us(at_us)
-                    .route(Route::Ring)
-                    .with_id(id),
-            );
+            let class = Class::ALL[usize::from(to % 4)];
+            plan.actions.push(ring_burst(1, class, NodeId(from), NodeId(to)).at_us(at_us).with_id(id));
         }
     }
 }
@@ -103,9 +97,7 @@ fn members_join_and_leave_with_and_without_a_hand_off() {
 fn absent_members_and_exhausted_hop_budgets_are_reported_as_losses() {
     let mut plan = ring_plan(12);
     change_ring(&mut plan, |ring| ring.outside = vec![NEWCOMER]);
-    plan.actions = vec![
-        burst(3, Class::E2e).from(NodeId(0)).to(NEWCOMER).at_us(5 * SECOND_US).route(Route::Ring).with_id(0),
-    ];
+    plan.actions = vec![ring_burst(3, Class::E2e, NodeId(0), NEWCOMER).at_us(5 * SECOND_US).with_id(0)];
     let outcome = passing_outcome(&plan);
     assert_eq!((outcome.dispatched, outcome.losses), (0, BTreeMap::from([("no-route", 3)])));
 
@@ -131,12 +123,7 @@ fn a_partition_splits_the_ring_until_it_heals() {
             one_way: false,
             fault: LinkFault::Partition,
         };
-        plan.faults.push(Fault::new(
-            FaultId(id),
-            When::Time { us: 2 * SECOND_US },
-            kind,
-            Some(10 * SECOND_US),
-        ));
+        plan.faults.push(fault_during(FaultId(id), 2 * SECOND_US..10 * SECOND_US, kind));
     }
     send_all_to_all(&mut plan, 5 * SECOND_US);
     let Outcome { dispatched, losses, .. } = passing_outcome(&plan);

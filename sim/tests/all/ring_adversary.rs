@@ -2,7 +2,7 @@
 //!
 //! Each flood sends one transaction from each of 20 new accounts.
 
-use crate::support::ring::{SECOND_US, ring_plan};
+use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
 use crate::support::{RecordedRun, action_at, burst, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
@@ -60,14 +60,8 @@ fn attack_plan(attack: impl FnOnce(&Roles) -> Vec<Action>) -> (Plan, Roles) {
     plan.actions = attack(&roles);
     let first_free_id = plan.actions.len() as u32;
     for (peer, id) in roles.peers.iter().zip(first_free_id..) {
-        plan.actions.push(
-            burst(1, Class::Control)
-                .from(*peer)
-                .to(roles.victim)
-                .at_us(14 * SECOND_US)
-                .route(Route::Ring)
-                .with_id(id),
-        );
+        plan.actions
+            .push(ring_burst(1, Class::Control, *peer, roles.victim).at_us(14 * SECOND_US).with_id(id));
     }
     (plan, roles)
 }
@@ -135,12 +129,7 @@ fn a_replay_routed_over_the_ring_is_detected() {
         let frame = FrameName { origin, destination: roles.victim, class: Class::E2e, sequence: 1, copy: 0 };
         let replay = Act::Replay(Replay::of(frame, roles.victim, Some(Class::Storage)));
         vec![
-            burst(3, Class::E2e)
-                .from(origin)
-                .to(roles.victim)
-                .at_us(8 * SECOND_US)
-                .route(Route::Ring)
-                .with_id(0),
+            ring_burst(3, Class::E2e, origin, roles.victim).at_us(8 * SECOND_US).with_id(0),
             action_at(ActionId(1), 10 * SECOND_US, roles.adversary, replay),
         ]
     });

@@ -1,12 +1,12 @@
 //! Tests mail on a ring. It is held where its route ends, and handed off when another member becomes
 //! responsible for it.
 
-use crate::support::ring::{SECOND_US, ring_plan};
-use crate::support::{RecordedRun, action_at, burst, record_passing_run};
+use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
+use crate::support::{RecordedRun, action_at, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::accounts::account;
 use groundhog_sim::internal::protections::streams::ring::Order;
-use groundhog_sim::internal::protections::streams::{Act, Config, MailPlan, Route};
+use groundhog_sim::internal::protections::streams::{Act, Config, MailPlan};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, NodeId};
@@ -39,18 +39,10 @@ fn mail_for_an_absent_member_is_held_and_delivered_when_it_rejoins() {
     let mut plan = mail_plan(12);
     plan.actions = vec![action_at(ActionId(0), 2 * SECOND_US, ABSENT, Act::Leave { hand_off: false })];
     for (from, id) in (0..12).filter(|from| NodeId(*from) != ABSENT).zip(1..) {
-        plan.actions.push(
-            burst(2, Class::Application)
-                .from(NodeId(from))
-                .to(ABSENT)
-                .at_us(5 * SECOND_US)
-                .route(Route::Ring)
-                .with_id(id),
-        );
+        plan.actions
+            .push(ring_burst(2, Class::Application, NodeId(from), ABSENT).at_us(5 * SECOND_US).with_id(id));
     }
-    plan.actions.push(
-        burst(1, Class::E2e).from(NodeId(0)).to(ABSENT).at_us(5 * SECOND_US).route(Route::Ring).with_id(12),
-    );
+    plan.actions.push(ring_burst(1, Class::E2e, NodeId(0), ABSENT).at_us(5 * SECOND_US).with_id(12));
     plan.actions.push(action_at(ActionId(13), 9 * SECOND_US, ABSENT, Act::Join {}));
     let recorded = record_passing_run(&plan);
     assert!(recorded.events("relay").count() > 2, "most routes end at another node");
@@ -80,12 +72,7 @@ fn run_with_changing_carriers(hand_off_ms: u64) -> RecordedRun {
     let sender = successors[10];
     plan.actions = vec![
         action_at(ActionId(0), 2 * SECOND_US, ABSENT, Act::Leave { hand_off: false }),
-        burst(3, Class::Application)
-            .from(NodeId(sender))
-            .to(ABSENT)
-            .at_us(5 * SECOND_US)
-            .route(Route::Ring)
-            .with_id(1),
+        ring_burst(3, Class::Application, NodeId(sender), ABSENT).at_us(5 * SECOND_US).with_id(1),
         action_at(ActionId(2), 6 * SECOND_US, NodeId(successors[0]), Act::Join {}),
     ];
     for (carrier, id) in successors[1..6].iter().zip(3..) {

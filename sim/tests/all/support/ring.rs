@@ -1,10 +1,12 @@
 //! Small plans whose nodes form a Chord ring, and so find their own connections instead of using a list of
 //! links.
 
-use super::idle_plan;
-use groundhog_sim::internal::protections::streams::{LinkTemplate, RingPlan};
+use super::{BurstBuilder, burst, idle_plan};
+use groundhog_engine::streams::key::Class;
+use groundhog_sim::internal::protections::streams::{LinkTemplate, RingPlan, Route};
 use groundhog_sim::plan::{Entry, Plan};
 use groundhog_sim::protections::streams::Own;
+use groundhog_sim::units::NodeId;
 
 /// A second, in microseconds.
 pub const SECOND_US: u64 = 1_000_000;
@@ -30,4 +32,9 @@ pub fn ring_plan(nodes: u16) -> Plan {
     };
     let own = Entry::of(&Own { ring: Some(ring) });
     Plan { links: Vec::new(), own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..idle_plan(nodes) }
+}
+
+/// Begins to build a burst that is routed over the ring.
+pub fn ring_burst(count: u32, class: Class, from: NodeId, to: NodeId) -> BurstBuilder {
+    burst(count, class).from(from).to(to).route(Route::Ring)
 }
