@@ -134,7 +134,8 @@ def nightly_trials(root: Path, work: Path, protection: str, seeds: int) -> list[
             )
         end_seed = FIRST_FRESH_SEED + seeds * seeds_per_thousand // 1000
         if end_seed > FIRST_FRESH_SEED:
-            run = (*run_arguments(file, FIRST_FRESH_SEED, end_seed), "--swarm")
+            # A requirement applies only to the scenario as written, so it would leave these seeds INCOMPLETE.
+            run = (*run_arguments(file, FIRST_FRESH_SEED, end_seed), "--swarm", "--set=require=[]")
             name = f"{file.stem} {FIRST_FRESH_SEED}..{end_seed} --swarm"
             trials.append(Trial(name, stage=0, arguments=run, inputs=(file,)))
     return trials
