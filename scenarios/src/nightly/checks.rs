@@ -182,8 +182,11 @@ impl BaselineChecks {
         let Self { items, missing, measurements, .. } = self;
         let estimate = worker.pace().time_for(&items);
         worker.results.phases().trend_metrics.extend(measurements.trends);
-        for (target, required) in measurements.required {
-            worker.results.tally().by_target[target].required.add(required);
+        // These seeds have no injected bugs, so they say nothing about a night that has some.
+        if worker.results.seeds.bugs.is_empty() {
+            for (target, required) in measurements.required {
+                worker.results.tally().by_target[target].required.add(required);
+            }
         }
         if items.is_empty() && missing.is_none() && measurements.failures.is_empty() {
             return estimate;
