@@ -53,7 +53,9 @@ impl Device {
             self.state().hanging_handlers += 1;
             self.peer.hang().await;
         }
-        self.peer.due(handler_ms, self.peer.host().sleep(Duration::from_millis(handler_ms))).await;
+        let duration = Duration::from_millis(handler_ms);
+        self.state().busy_until = Some(self.peer.host().monotonic_now().plus(duration));
+        self.peer.due(handler_ms, self.peer.host().sleep(duration)).await;
         let succeeded = !self.sample_chance(Chance::HandlerFails, failing_per_mille, id);
         if is_introduction {
             // One success is enough. A later introduction that fails does not undo it.

@@ -30,6 +30,7 @@ use futures_util::future::{BoxFuture, ready};
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{self as engine, Attempt, Cause, GaveUp, Handled};
+use groundhog_engine::units::MonotonicNs;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -90,6 +91,8 @@ struct AppState {
     /// The peers whose introduction has been handled, and whether it succeeded.
     introductions: FxHashMap<Did, bool>,
     hanging_handlers: usize,
+    /// When the handler that started last ends.
+    busy_until: Option<MonotonicNs>,
     visit: visit::Progress,
 }
 
