@@ -40,6 +40,6 @@ fn what_never_expires_is_found_only_at_rest() {
 fn a_leak_is_still_found_behind_slow_handlers() {
     let scenario = Scripted::with_text("");
     scenario.write("case.json", include_str!("../../../corpus/rest-behind-slow-handlers.json"));
-    scenario.assert("run case.json", exit::SUCCESS, "PASSED");
+    scenario.assert("corpus run rest-behind-slow-handlers", exit::SUCCESS, "PASSED");
     scenario.assert("run case.json --bug wait-kept-after-timeout", exit::FAILED, "still held 1 expired wait");
 }
