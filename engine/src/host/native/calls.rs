@@ -8,14 +8,14 @@ use super::disk::Files;
 use crate::host::disk::{DiskPath, FileHandle};
 use crate::locked;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
 
 #[derive(Debug)]
 pub(super) struct Calls {
     pub(super) files: Files,
     state: Mutex<State>,
-    call_ended: Condvar,
+    abandoned_call_ended: Notify,
     unlocked: Notify,
 }
 
@@ -72,7 +72,12 @@ pub(super) fn common_ancestor<'a>(paths: impl IntoIterator<Item = &'a DiskPath>)
 
 impl Calls {
     pub(super) fn new(files: Files) -> Arc<Self> {
-        Arc::new(Self { files, state: Mutex::default(), call_ended: Condvar::new(), unlocked: Notify::new() })
+        Arc::new(Self {
+            files,
+            state: Mutex::default(),
+            abandoned_call_ended: Notify::new(),
+            unlocked: Notify::new(),
+        })
     }
 
     pub(super) fn start(self: Arc<Self>, path: DiskPath) -> Arc<Call> {
@@ -139,15 +144,24 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Blocks until no earlier abandoned call can interfere with this one.
-    pub(super) fn wait_for_turn(&self) {
-        let must_wait = |state: &mut State| {
-            let path = &state.running[&self.number].path;
-            state.running.range(..self.number).any(|(_, earlier)| {
-                earlier.is_abandoned && (contains(path, &earlier.path) || contains(&earlier.path, path))
-            })
-        };
-        drop(self.calls.call_ended.wait_while(locked(&self.calls.state), must_wait));
+    /// Waits until no earlier abandoned call can interfere with this one. This must take no thread of the pool, which
+    /// may run its queue in any order: the earlier call could be waiting for that thread.
+    pub(super) async fn wait_for_turn(&self) {
+        loop {
+            let ended = self.calls.abandoned_call_ended.notified();
+            if !self.must_wait() {
+                return;
+            }
+            ended.await;
+        }
+    }
+
+    fn must_wait(&self) -> bool {
+        let running = &locked(&self.calls.state).running;
+        let path = &running[&self.number].path;
+        running.range(..self.number).any(|(_, earlier)| {
+            earlier.is_abandoned && (contains(path, &earlier.path) || contains(&earlier.path, path))
+        })
     }
 
     pub(super) fn files(&self) -> &Files {
@@ -176,7 +190,7 @@ impl Drop for Call {
         let ended = state.running.remove(&self.number);
         self.calls.release_unused_locks(&mut state);
         if ended.is_some_and(|call| call.is_abandoned) {
-            self.calls.call_ended.notify_all();
+            self.calls.abandoned_call_ended.notify_waiters();
         }
     }
 }

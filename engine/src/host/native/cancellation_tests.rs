@@ -181,3 +181,24 @@ fn a_guard_and_its_tools_can_be_dropped_at_any_poll() {
         assert!(Some(guard.issue(NonZeroU64::MIN).await.unwrap().first) > results.issued);
     });
 }
+
+#[test]
+fn a_call_that_waits_for_an_abandoned_one_takes_no_thread() {
+    let directory = tempfile::tempdir().unwrap();
+    runtime_with_one_disk_thread().block_on(async {
+        let machine = NativeMachine::new(directory.path()).unwrap();
+        let host = machine.host();
+        let root = DiskPath::root();
+        // This call stands for one that the pool has not started, although it was queued first.
+        let earlier = std::sync::Arc::clone(&machine.calls).start(root.clone());
+        earlier.abandon();
+        let mut later = pin!(host.list(&root));
+        assert!(poll!(&mut later).is_pending());
+        let pool_is_free =
+            tokio::time::timeout(std::time::Duration::from_secs(20), finish_disk_calls()).await;
+        assert!(poll!(&mut later).is_pending());
+        drop(earlier);
+        later.await.unwrap();
+        assert!(pool_is_free.is_ok());
+    });
+}

@@ -130,11 +130,8 @@ impl NativeMachine {
         Box::pin(async move {
             let call = calls.start(path.clone());
             let awaited = scopeguard::guard(Arc::clone(&call), |call| call.abandon());
-            let job = move || {
-                call.wait_for_turn();
-                operation(&call)
-            };
-            let answer = pool::run(&runtime, job).await;
+            call.wait_for_turn().await;
+            let answer = pool::run(&runtime, move || operation(&call)).await;
             // The caller now owns the handle in the answer.
             ScopeGuard::into_inner(awaited).set_opened(None);
             // This kind stands for any lack of resources, and does not make a record count as damaged.
