@@ -93,7 +93,7 @@ pub mod store {
     }
 
     pub mod inspect {
-        pub use crate::store::inspect::{Cleared, StoreContents, clear, read_contents};
+        pub use crate::store::inspect::{Cleared, StoreContents, clear, clear_watermark, read_contents};
     }
 
     pub mod journal {

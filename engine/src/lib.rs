@@ -58,6 +58,7 @@ mod named;
 pub mod receipts;
 pub mod registry;
 mod reserve;
+mod retention;
 mod self_assert;
 pub mod store;
 pub mod streams;

@@ -10,7 +10,8 @@ use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use crate::unit::Unit;
 use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{Counts, Loss, Measurements, Period};
+use groundhog_sim::internal::metrics::{Counts, LONG_OUTAGE_NS, Loss, Measurements, Period};
+use groundhog_sim::internal::words::fault_name;
 use groundhog_sim::ledger::loss::LossCause;
 use groundhog_sim::metrics::{
     BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
@@ -88,7 +89,10 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     let has_seen_every_recovery = measured.recoveries().all(|(_, recovery)| !recovery.is_lower_bound);
     let has_recovered =
         is_checked("recovery/ready") && is_checked("recovery/delivers") && has_seen_every_recovery;
-    if !totals.faults.is_empty() && has_recovered {
+    if let Some(outage) = long_outage(&measured) {
+        text += ", but ";
+        text += &outage;
+    } else if !totals.faults.is_empty() && has_recovered {
         text += ", and every node recovered";
     }
     if totals.dispatched < totals.intended {
@@ -97,6 +101,25 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
         text += check.map_or("it was not checked whether the losses were necessary", |(_, result)| result);
     }
     text
+}
+
+/// Who was out of service for an hour or more, and until when.
+fn long_outage(measured: &Measurements<'_>) -> Option<String> {
+    let (kind, recovery) = measured.recoveries().max_by_key(|(_, recovery)| recovery.value)?;
+    let who = match measured.out_of_service[..] {
+        _ if recovery.value < LONG_OUTAGE_NS => return None,
+        // No message failed, as in a custody stall that met no further mail.
+        [] => return None,
+        [node] => format!("{node} was"),
+        [first, second] => format!("{first} and {second} were"),
+        [first, ref others @ ..] => {
+            format!("{first} and {} were", counted(others.len() as u64, "other node"))
+        }
+    };
+    let length = recovery.describe(format_period);
+    let until =
+        kind.map_or(format!("for {length}"), |kind| format!("until {length} after the {}", fault_name(kind)));
+    Some(format!("{who} out of service for some senders {until}"))
 }
 
 /// The lost messages by cause, without those that were never sent to an external program.

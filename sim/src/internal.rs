@@ -85,6 +85,7 @@ pub mod metrics {
     pub use crate::metrics::capacity::{RECOVERY, UTILISATION};
     pub use crate::metrics::effects::delays::Delays;
     pub use crate::metrics::effects::experiment::{ConfirmedKinds, Removal, confirm_costs};
+    pub use crate::metrics::effects::outages::LONG_OUTAGE_NS;
     pub use crate::metrics::effects::recoveries::LOCKOUT;
     pub use crate::metrics::effects::summary::{EFFECT_PREFIX, FaultEffect, OTHER_CAUSES};
     pub use crate::metrics::effects::unmet_entries::unmet_entries;

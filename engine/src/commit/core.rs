@@ -14,7 +14,7 @@ use super::{BATCH_LIMIT, State};
 use crate::host::Host;
 use crate::host::observe::{BatchNumber, NO_STATE_DIGEST, RecordName, TransitionNumber};
 use crate::self_assert;
-use crate::store::{Expired, Put, Removal, Watermark};
+use crate::store::{BatchError, Expired, Put, Removal, Watermark};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
@@ -110,6 +110,7 @@ pub(super) struct Core<S: State> {
     pub(super) state: S,
     pub(super) phase: Phase,
     pub(super) failed_batches: u64,
+    pub(super) latest_failure: Option<Arc<BatchError>>,
     pub(super) gathering: PendingBatch<S>,
     pub(super) in_flight: Option<PendingBatch<S>>,
     /// An already durable batch, for results that no pending batch can have affected.
@@ -133,6 +134,7 @@ impl<S: State> Core<S> {
             state,
             phase: Phase::Running,
             failed_batches: 0,
+            latest_failure: None,
             gathering: PendingBatch::new(host, first_batch),
             in_flight: None,
             already_durable: Batch::already_durable(host),

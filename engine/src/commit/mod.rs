@@ -312,11 +312,26 @@ impl<S: State> GroupCommit<S> {
         &self,
         run: impl FnOnce(&mut S, &mut Staging<'_, S>) -> T,
     ) -> Result<Ticket<T>, Unscheduled> {
+        self.transact_in_series(None, run)
+    }
+
+    /// Like [`Self::transact`], for a transition that must not outlive earlier ones whose results are still unknown.
+    /// `failed_batches` is [`Self::persistence_failures`] from before the first of those. If a batch has failed since,
+    /// this transition fails with it, and does not run.
+    pub(crate) fn transact_in_series<T>(
+        &self,
+        failed_batches: Option<u64>,
+        run: impl FnOnce(&mut S, &mut Staging<'_, S>) -> T,
+    ) -> Result<Ticket<T>, Unscheduled> {
         let shared = self.shared();
         let mut guard = shared.lock()?;
         let core = &mut *guard;
         if core.phase == Phase::Stopped {
             return Err(Unscheduled);
+        }
+        if failed_batches.is_some_and(|earlier| earlier != core.failed_batches) {
+            let failure = core.latest_failure.clone().expect("a batch has failed");
+            return Ok(Ticket(Some(Err(CommitError::Failed(failure)))));
         }
         if core.gathering.is_full() {
             return Ok(Ticket(Some(Err(CommitError::Overloaded { limit: BATCH_LIMIT }))));

@@ -129,9 +129,10 @@ impl<S: State> Writer<S> {
         let may_be_on_disk = error.landed;
         let Rollback { batches, transition_count: undone, state_digest } =
             core.fail(may_be_on_disk, keep_gathering);
+        let error = Arc::new(error);
+        core.latest_failure = Some(Arc::clone(&error));
         drop(core);
         self.shared.host.observe(CommitEvent::BatchFailed { batch: error.batch, undone, state_digest });
-        let error = Arc::new(error);
         for batch in batches {
             batch.resolve(Outcome::Failed(Arc::clone(&error)));
         }

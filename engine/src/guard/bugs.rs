@@ -42,4 +42,5 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/guard.md";
     JournalUnfenced "journal-unfenced" "The first journal is renamed into place while earlier releases can still open the directory as files.";
     JournalMarkerTrusted "journal-marker-trusted" "The journal's marker is assumed to be durable if it is visible, even after a failed directory flush.";
     JournalUnknown "journal-unknown" "The store of files takes a journal for a file of another program, as releases up to 0.1.3 do.";
+    ForgetsAhead "forgets-ahead" "An idle peer is removed although its timestamps are still ahead, so a short clock error causes an outage after it has ended.";
 }

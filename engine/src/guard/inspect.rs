@@ -11,7 +11,7 @@ use crate::identity::Did;
 use crate::store::inspect::StoreContents;
 use crate::store::name::record_name;
 use crate::store::{BadReason, Record};
-use crate::units::Sequence;
+use crate::units::{Sequence, WallMs};
 
 /// What a usable record holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,8 +19,8 @@ use crate::units::Sequence;
 pub enum Content {
     /// The last sequence that this node may have issued.
     Lease(u64),
-    /// A peer's kind of counter and its highest accepted sequence.
-    Peer(Regime, Sequence),
+    /// A peer's kind of counter, its highest accepted sequence, and a bound on the timestamps of its messages.
+    Peer(Regime, Sequence, WallMs),
 }
 
 crate::named! {
@@ -100,7 +100,9 @@ fn decode_content(Record { storage_key, value }: &Record) -> Result<Content, Def
         return Err(Defect::Unsupported);
     }
     match row.ok_or(Defect::Malformed)? {
-        Row::Current { regime, highest, .. } => Ok(Content::Peer(regime, highest)),
+        Row::Current { regime, highest, stamped_before } => {
+            Ok(Content::Peer(regime, highest, stamped_before))
+        }
         Row::Earlier => Err(Defect::Legacy),
         Row::Unsupported => Err(Defect::Unsupported),
     }

@@ -12,8 +12,8 @@
 //! record has an unknown version stays blocked.
 //!
 //! A peer is idle, and is removed, `max_peer_age_ms` after its last accepted message or the end of its
-//! quarantine. If it has declared a durable counter, it becomes dormant instead: only its regime is kept, and
-//! it no longer counts against the limit on peers.
+//! quarantine, unless a wrong clock has made timestamps that are not stale yet. If it has declared a durable
+//! counter, it becomes dormant instead: only its regime is kept, and it no longer counts against the limit on peers.
 
 use super::peers::Arriving;
 use super::record::Remembered;

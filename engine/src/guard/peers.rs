@@ -20,6 +20,7 @@ use crate::commit::{Staging, State};
 use crate::host::Host;
 use crate::host::observe::{RecordName, Table};
 use crate::reserve::{Counter, Reserved};
+use crate::retention::{ClockHistory, RETENTION_MS};
 use crate::store::name::record_name;
 use crate::store::{Expired, Record, Scan, Watermark};
 use crate::units::{MonotonicNs, Sequence, WallMs};
@@ -53,6 +54,7 @@ pub(super) struct Peers {
     peers: PeerTable,
     /// The forgotten messages have earlier timestamps.
     watermark: WallMs,
+    clock: ClockHistory,
     /// This node's sequence counter, or `None` if its record is unusable.
     own_counter: Option<Counter>,
     /// The name of the record that holds this node's lease.
@@ -61,6 +63,8 @@ pub(super) struct Peers {
     cleaned_at: MonotonicNs,
     /// When the disk was last full. The peers that were idle by then may have no record any more.
     gave_up_at: Option<MonotonicNs>,
+    /// The messages of those peers have earlier timestamps.
+    given_up_before: WallMs,
     /// When the quarantine of all peers began, including unknown ones.
     all_quarantined_since: Option<MonotonicNs>,
 }
@@ -84,10 +88,12 @@ impl Peers {
             barrier,
             peers,
             watermark: scan.watermark.issued,
+            clock: ClockHistory::new(RETENTION_MS, host),
             own_counter,
             lease_name,
             cleaned_at: now,
             gave_up_at: None,
+            given_up_before: WallMs(0),
             all_quarantined_since: None,
         }
     }
@@ -142,13 +148,13 @@ impl Peers {
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Place, Refusal> {
+        self.clock.read(&self.host);
         if let Some(gave_up_at) = self.gave_up_at {
             let sender = self.peers.get(&record_name(&arriving.storage_key));
             // Its window would accept a late message without writing the record again.
             let may_lack_record = sender.is_some_and(|sender| sender.is_idle(gave_up_at, &self.config));
             // A batch that finds no space is undone with its cleanup, so idle peers may be what fills the table.
-            let may_have_room =
-                gave_up_at >= self.cleaned_at && self.peers.active_count() >= self.config.limits.max_peers;
+            let may_have_room = gave_up_at >= self.cleaned_at && self.is_full();
             if may_lack_record || may_have_room {
                 self.remove_idle(arriving.now.max(gave_up_at), staging);
             }
@@ -190,7 +196,7 @@ impl Peers {
         }
         let known_peer = self.peers.get(&name);
         let is_new = known_peer.is_none();
-        let is_full = self.peers.active_count() >= config.limits.max_peers;
+        let is_full = self.is_full();
         let full = Refusal::Full { peers: config.limits.max_peers };
         if is_new && is_full {
             return Err(full);
@@ -211,8 +217,16 @@ impl Peers {
             Admission::Accept { .. } if peer.is_dormant && is_full => return Err(full),
             Admission::Accept { writes_record, .. } => {
                 // A migration has discarded the peer's window. Its messages were still fresh then, so the watermark
-                // rises only now that the quarantine has ended.
+                // rises only now that the quarantine has ended. Timestamps that are still ahead prolong the
+                // quarantine, because in the watermark they would refuse every other peer too.
                 if peer.regime == Regime::Migrates {
+                    let ahead_of = |now: WallMs| peer.stamped_before.0.saturating_sub(now.0);
+                    // A low reading of the clock counts only for the retention.
+                    let doubt_ms = ahead_of(self.clock.earliest_now()).min(RETENTION_MS);
+                    let left_ms = ahead_of(self.clock.now()).max(doubt_ms);
+                    if left_ms > 0 && !self.forgets_at_any_time() {
+                        return Err(Refusal::Quarantined { left_ms });
+                    }
                     self.raise_watermark(peer.stamped_before);
                 }
                 if stamped < self.watermark {
@@ -295,16 +309,51 @@ impl Peers {
         }
     }
 
-    /// Removes every idle peer or makes it dormant, and then evicts the dormant peers beyond their limit.
+    fn is_full(&self) -> bool {
+        self.peers.active_count() >= self.config.limits.max_peers
+    }
+
+    /// Removes every idle peer whose messages are stale or makes it dormant, and then evicts the dormant peers
+    /// beyond their limit.
     pub(super) fn remove_idle(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
         self.cleaned_at = now;
-        for name in self.peers.names_where(|peer| peer.is_idle(now, &self.config)) {
+        let wall = self.clock.read(&self.host);
+        // The idle time has been the retention, so only a wrong clock keeps a peer any longer.
+        let believed = if self.is_full() { wall } else { self.clock.earliest_now() };
+        let stale_before = self.stale_before(believed).max(self.given_up_before);
+        let is_removable =
+            |peer: &Peer| peer.is_idle(now, &self.config) && peer.stamped_before <= stale_before;
+        for name in self.peers.names_where(is_removable) {
             let dormant = self.peers.get(&name).and_then(|peer| peer.to_dormant(&self.config));
             self.forget(name, dormant, staging);
         }
-        for name in self.peers.excess_dormant(now, &self.config) {
+        for name in self.peers.excess_dormant(now, wall, &self.config) {
             self.forget(name, None, staging);
         }
+    }
+
+    /// Earlier timestamps are stale at `now`, so the watermark can cover them without refusing a fresh message.
+    fn stale_before(&self, now: WallMs) -> WallMs {
+        if self.forgets_at_any_time() {
+            return WallMs(u64::MAX);
+        }
+        WallMs(now.0.saturating_sub(self.config.limits.max_age_ms))
+    }
+
+    fn forgets_at_any_time(&self) -> bool {
+        self.config.bugs.has(Bug::ForgetsAhead) || self.forgets_fresh_messages()
+    }
+
+    /// The retention and the watermark would hide these injected bugs.
+    fn forgets_fresh_messages(&self) -> bool {
+        let bugs = [
+            Bug::OneSidedHorizon,
+            Bug::WaitEndsAtHorizon,
+            Bug::WaitEndsAtRestart,
+            Bug::PeerAgeUnchecked,
+            Bug::ForgetsWaiting,
+        ];
+        bugs.into_iter().any(|bug| self.config.bugs.has(bug))
     }
 
     /// Reports that a peer is forgotten, and replaces it with its `dormant` form, if it has one.
@@ -318,15 +367,7 @@ impl Peers {
     }
 
     fn raise_watermark(&mut self, stamped_before: WallMs) {
-        // These injected bugs forget fresh messages, which the watermark would hide.
-        let bugs = [
-            Bug::OneSidedHorizon,
-            Bug::WaitEndsAtHorizon,
-            Bug::WaitEndsAtRestart,
-            Bug::PeerAgeUnchecked,
-            Bug::ForgetsWaiting,
-        ];
-        if !bugs.into_iter().any(|bug| self.config.bugs.has(bug)) {
+        if !self.forgets_fresh_messages() {
             self.watermark = self.watermark.max(stamped_before);
         }
     }
@@ -412,6 +453,7 @@ impl State for Peers {
     fn give_up_expired(&mut self, host: &Host, pending: &[&Undo]) -> Expired {
         let now = host.monotonic_now();
         self.gave_up_at = Some(now);
+        let stale_before = self.stale_before(host.wall_now());
         let replaced = pending.iter().filter_map(|undo| match undo {
             Undo::Replaced { name, before } => Some((*name, before.as_deref()?)),
             _ => None,
@@ -420,12 +462,13 @@ impl State for Peers {
         for (name, peer) in self.peers.iter().chain(replaced) {
             // A pending cleanup has evicted it from a full table of dormant peers.
             let is_evicted = peer.is_dormant && self.peers.get(&name).is_none();
-            if is_evicted || peer.is_expired(now, &self.config) {
+            if is_evicted || (peer.is_expired(now, &self.config) && peer.stamped_before <= stale_before) {
                 expired.names.push(name);
                 expired.names.extend(&peer.aliases);
                 expired.watermark.issued = expired.watermark.issued.max(peer.stamped_before);
             }
         }
+        self.given_up_before = self.given_up_before.max(expired.watermark.issued);
         expired
     }
 

@@ -6,7 +6,7 @@
 use super::GuardConfig;
 use super::peer::Peer;
 use crate::host::observe::RecordName;
-use crate::units::MonotonicNs;
+use crate::units::{MonotonicNs, WallMs};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -92,14 +92,20 @@ impl PeerTable {
     }
 
     /// The dormant peers to evict so that the limit holds. A quarantined one is kept, because evicting it
-    /// would unblock it.
-    pub(super) fn excess_dormant(&self, now: MonotonicNs, config: &GuardConfig) -> Vec<RecordName> {
+    /// would unblock it. So is one with timestamps ahead of `wall`, which would make the watermark refuse every peer.
+    pub(super) fn excess_dormant(
+        &self,
+        now: MonotonicNs,
+        wall: WallMs,
+        config: &GuardConfig,
+    ) -> Vec<RecordName> {
         let excess = self.dormant_count.saturating_sub(self.max_dormant);
         if excess == 0 {
             return Vec::new();
         }
-        let mut names =
-            self.names_where(|peer| peer.is_dormant && peer.quarantine_left_ms(now, config).is_none());
+        let mut names = self.names_where(|peer| {
+            peer.is_dormant && peer.quarantine_left_ms(now, config).is_none() && peer.stamped_before <= wall
+        });
         // The lowest ranks are evicted: first peers that never had a message accepted from their durable
         // counter, and then those that have been idle longest.
         names.sort_by_cached_key(|name| self.peers[name].eviction_rank());

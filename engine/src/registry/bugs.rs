@@ -19,4 +19,5 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/registry.md";
     PanicKeepsId "panic-keeps-id" "An id whose handler panicked stays reserved, even if the registry is configured to release rejected ids.";
     CertificateWithoutReservation "certificate-without-reservation" "A refused message advances the certificate counter, so valid messages with the previous certificate are refused.";
     LifetimeCheckedOnce "lifetime-checked-once" "The lifetime is checked only before authentication, which may last longer than the message is valid.";
+    ForgottenAtOnce "forgotten-at-once" "An id is forgotten as soon as the wall clock shows it as expired, so a short clock error causes refusals after it has ended.";
 }

@@ -66,7 +66,7 @@ impl RegistryConfig {
         Ok(())
     }
 
-    /// Whether an id may be removed, which is exactly when its message has expired.
+    /// Whether an id stops counting against the limit, which is exactly when its message has expired.
     pub(super) fn is_forgettable(&self, expires_at_s: u32, now: WallMs) -> bool {
         let expires_at_s = u64::from(expires_at_s);
         let now_s = now.0 / 1_000;

@@ -10,6 +10,7 @@ use super::{Certificate, Counters, Message, NotReserved, RegistryConfig, Rejecti
 use crate::bugs::Bug;
 use crate::host::Host;
 use crate::locked;
+use crate::retention::{ClockHistory, RETENTION_MS};
 use futures_util::FutureExt;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
@@ -35,11 +36,12 @@ impl Clone for Registry {
 impl Registry {
     /// An empty registry.
     pub fn new(host: &Host, config: RegistryConfig) -> Self {
-        Self { host: host.clone(), config, reservations: Arc::new(Mutex::new(Reservations::new(config))) }
+        let retention_ms = if config.bugs.has(Bug::ForgottenAtOnce) { 0 } else { RETENTION_MS };
+        let reservations = Reservations::new(config, ClockHistory::new(retention_ms, host));
+        Self { host: host.clone(), config, reservations: Arc::new(Mutex::new(reservations)) }
     }
 
-    /// The number of ids in memory. An expired id is included until a later submission removes it and its
-    /// handler has ended.
+    /// The number of ids in memory. An expired id stays for an hour, unless a new one needs its room.
     pub fn stored_ids(&self) -> usize {
         locked(&self.reservations).stored()
     }
@@ -112,14 +114,14 @@ impl Registry {
     ) -> Result<Reservation<'_>, NotReserved> {
         {
             let mut reservations = locked(&self.reservations);
-            let now = self.host.wall_now();
+            let now = reservations.clock.read(&self.host);
             if self.config.bugs.has(Bug::CertificateWithoutReservation) {
                 reservations.record_certificate(&message, certificate);
             }
-            for id in reservations.forget_expired(now) {
-                self.host.report(&RegistryEvent::Forgotten { id });
+            for id in reservations.expire(now) {
+                self.host.report(&RegistryEvent::Expired { id });
             }
-            reservations.check(&message, certificate, now)?;
+            reservations.check(&message, certificate, now).inspect_err(|_| reservations.forget())?;
             if !self.config.bugs.has(Bug::NotAtomic) {
                 return Ok(self.insert_checked(&mut reservations, message, certificate));
             }

@@ -36,8 +36,8 @@ crate::events! {
     Refused = 41 "refuse" { id: MessageId, reason: &'static str, };
     /// A handler ended. `is_freed` is whether its id was released before its expiry.
     Handled = 42 "handled" { id: MessageId, ending: Ending, is_freed: bool, };
-    /// An id is forgotten: its message has expired.
-    Forgotten = 43 "forget" { id: MessageId, };
+    /// A message has expired, so its id no longer counts against the limit.
+    Expired = 43 "expire" { id: MessageId, };
 }
 
 impl Reported for RegistryEvent {
@@ -77,7 +77,7 @@ impl Reported for RegistryEvent {
                 let suffix = if is_freed { ", and its id is free again" } else { "" };
                 write!(out, "{id}: {}{suffix}", ending.id())
             }
-            Self::Forgotten { id } => write!(out, "{id} as expired"),
+            Self::Expired { id } => write!(out, "{id}"),
         }
     }
 }

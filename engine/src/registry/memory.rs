@@ -9,8 +9,8 @@ const SIGNER_SLOT_BYTES: u64 = 49;
 /// A key of 36 bytes in the index by expiry, if every node of that B-tree is as empty as it can be.
 const INDEX_ENTRY_BYTES: u64 = 88;
 
-/// The first nodes of both indexes.
-const FIXED_BYTES: u64 = 1_024;
+/// The first nodes of the three indexes, and the readings of the clock.
+const FIXED_BYTES: u64 = 2_048;
 
 /// The most bytes that a registry allocates while it holds up to these numbers of ids and signers.
 pub const fn max_memory_bytes(ids: u64, signers: u64) -> u64 {

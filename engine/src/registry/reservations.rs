@@ -1,11 +1,13 @@
 //! The table of reserved ids. The caller provides the time and the locking.
 //!
-//! A submission calls `forget_expired`, `check` and `insert` under one lock, runs its handler, and then calls
+//! A submission calls `expire`, `check` and `insert` under one lock, runs its handler, and then calls
 //! `end_handler`. An id stays reserved until its message expires, unless it is released after a rejection.
+//! It is forgotten only [later](crate::retention).
 
 use super::certificates::Certificates;
 use super::{Certificate, Counters, Message, MessageId, NotReserved, RegistryConfig};
 use crate::bugs::Bug;
+use crate::retention::ClockHistory;
 use crate::units::WallMs;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
@@ -34,14 +36,17 @@ pub struct Snapshot {
 }
 
 /// The ids that no other delivery may use.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Reservations {
     config: RegistryConfig,
+    pub clock: ClockHistory,
     /// Each id, and whether its handler is running. An id that expires during its handler stays until the
     /// handler ends, so it never has two concurrent handlers.
     ids: FxHashMap<MessageId, HandlerState>,
     /// The unexpired ids as `(expires_at_s, id)`, ordered by expiry. Only these count against the limit.
     unexpired: BTreeSet<(u32, MessageId)>,
+    /// The same for the expired ids whose handlers have ended. They use the room that the others leave.
+    expired: BTreeSet<(u32, MessageId)>,
     /// The latest expiry of a forgotten id. A clock that is set back makes such a message valid again.
     watermark_s: Option<u32>,
     /// The newest certificate number of signers that have had a message reserved.
@@ -51,8 +56,17 @@ pub(super) struct Reservations {
 }
 
 impl Reservations {
-    pub fn new(config: RegistryConfig) -> Self {
-        Self { config, ..Self::default() }
+    pub fn new(config: RegistryConfig, clock: ClockHistory) -> Self {
+        Self {
+            config,
+            clock,
+            ids: FxHashMap::default(),
+            unexpired: BTreeSet::new(),
+            expired: BTreeSet::new(),
+            watermark_s: None,
+            certificates: Certificates::default(),
+            counts: Counters::default(),
+        }
     }
 
     /// How many ids count against the limit.
@@ -84,32 +98,46 @@ impl Reservations {
     }
 
     /// Expires every id whose message is no longer valid, and returns those ids.
-    pub fn forget_expired(&mut self, now: WallMs) -> Vec<MessageId> {
+    pub fn expire(&mut self, now: WallMs) -> Vec<MessageId> {
         let config = self.config;
-        let mut forgotten = Vec::new();
+        let mut ids = Vec::new();
         if config.bugs.has(Bug::NeverMakesRoom) && self.len() >= config.capacity() {
-            return forgotten;
+            return ids;
         }
         while let Some(&(expires_at_s, id)) = self.unexpired.first()
             && config.is_forgettable(expires_at_s, now)
         {
-            forgotten.push(id);
-            // The watermark would hide the injected bugs that forget a valid id or accept an expired one.
-            if u64::from(expires_at_s) < now.0 / 1_000 && !config.bugs.has(Bug::LifetimeUnchecked) {
-                self.watermark_s = self.watermark_s.max(Some(expires_at_s));
-            }
-            // If the handler is still running, `end_handler` removes the id later. The injected bug removes
-            // it now, so that `end_handler` can remove a newer reservation of the same id.
-            let is_running = self.ids.get(&id) == Some(&HandlerState::Running);
-            if !is_running || config.bugs.has(Bug::LateEndFreesNewer) {
-                self.remove(id);
-            }
+            ids.push(id);
             self.unexpired.pop_first();
+            // If the handler is still running, `end_handler` deals with the id later.
+            let is_running = self.ids.get(&id) == Some(&HandlerState::Running);
+            // Keeping the id would hide the injected bugs that forget a valid id or accept an expired one.
+            let is_kept = u64::from(expires_at_s) < now.0 / 1_000 && !config.bugs.has(Bug::LifetimeUnchecked);
+            match (is_running, is_kept) {
+                // The injected bug lets `end_handler` remove a newer reservation of the same id.
+                (true, _) if config.bugs.has(Bug::LateEndFreesNewer) => self.remove(id),
+                (true, _) => {}
+                (false, true) => _ = self.expired.insert((expires_at_s, id)),
+                (false, false) => self.remove(id),
+            }
         }
-        forgotten
+        ids
     }
 
-    /// Checks whether a message's id may be reserved. Call [`Self::forget_expired`] first.
+    /// Forgets the expired ids whose retention has ended or whose room is needed, earliest first.
+    pub fn forget(&mut self) {
+        let forget_before_s = self.clock.forget_before().0 / 1_000;
+        while let Some(&(expires_at_s, id)) = self.expired.first()
+            && (u64::from(expires_at_s) < forget_before_s
+                || self.unexpired.len() + self.expired.len() > self.config.capacity())
+        {
+            self.expired.pop_first();
+            self.watermark_s = self.watermark_s.max(Some(expires_at_s));
+            self.remove(id);
+        }
+    }
+
+    /// Checks whether a message's id may be reserved. Call [`Self::expire`] first.
     pub fn check(
         &self,
         message: &Message,
@@ -172,6 +200,7 @@ impl Reservations {
         self.ids.insert(message.id, HandlerState::Running);
         self.unexpired.insert((message.expires_at_s, message.id));
         self.record_certificate(message, certificate);
+        self.forget();
     }
 
     /// Advances the signer's newest certificate number. Only an injected bug calls this without `insert`.
@@ -181,17 +210,17 @@ impl Reservations {
         }
     }
 
-    /// Records the end of a handler. The id is removed if its message has expired, or if the caller sets
-    /// `is_freed` to release it after a rejection.
+    /// Records the end of a handler. The caller sets `is_freed` to release the id after a rejection.
     pub fn end_handler(&mut self, message: &Message, is_freed: bool) {
         let expiry_entry = (message.expires_at_s, message.id);
         if is_freed {
             self.unexpired.remove(&expiry_entry);
+            return self.remove(message.id);
         }
-        if self.unexpired.contains(&expiry_entry) {
-            self.ids.insert(message.id, HandlerState::Ended);
-        } else {
-            self.remove(message.id);
+        self.ids.insert(message.id, HandlerState::Ended);
+        if !self.unexpired.contains(&expiry_entry) {
+            self.expired.insert(expiry_entry);
+            self.forget();
         }
     }
 
@@ -204,6 +233,8 @@ impl Reservations {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::host::memory::MemoryMachine;
+    use crate::retention::RETENTION_MS;
     use groundhog_filter::{Item, Promise, Refuses, check};
 
     const LIFETIME_S: u64 = 60;
@@ -213,7 +244,7 @@ mod tests {
         let expires_at_s = (item.issued_ms / 1_000 + LIFETIME_S) as u32;
         let message = Message { id: MessageId(item.nonce()), expires_at_s };
         let now = WallMs(item.now_ms);
-        reservations.forget_expired(now);
+        reservations.expire(now);
         if reservations.check(&message, None, now).is_err() {
             return false;
         }
@@ -226,6 +257,7 @@ mod tests {
     /// the verdicts with a `Promise`. This table promises to refuse expired items, and new ids when full.
     #[test]
     fn an_id_is_reserved_once_while_its_message_is_valid_and_up_to_the_limit() {
+        let host = MemoryMachine::new().host();
         for entries in [1, 2, 64, 1_000] {
             // Expiry times are whole seconds.
             let granularity_ms = 1_000;
@@ -236,7 +268,7 @@ mod tests {
                 ..RegistryConfig::default()
             };
             check(promise.refuses_expired(), || {
-                let mut reservations = Reservations::new(config);
+                let mut reservations = Reservations::new(config, ClockHistory::new(RETENTION_MS, &host));
                 move |item: &Item| submit(&mut reservations, item)
             });
         }

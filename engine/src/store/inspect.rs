@@ -1,4 +1,4 @@
-//! Operator tools for a store that no node has open: inspect it, or clear one record.
+//! Operator tools for a store that no node has open: inspect it, or clear one record or the watermark.
 //!
 //! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, because the
 //! next open would report a marker without its record as a lost record. If it is interrupted, the record is
@@ -6,6 +6,7 @@
 
 use super::claim::{Listing, Lock, lock_and_list};
 use super::name::{marker_path, record_path};
+use super::watermark::WATERMARK_PREFIX;
 use super::write::remove_entry;
 use super::{FileStore, OpenError, Scan, StoreConfig};
 use crate::bugs::Bugs;
@@ -80,6 +81,22 @@ pub fn clear<'a>(
             Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
         remove_marker_and_record(host, root, name, existing_files).await?;
         Ok(existing_files)
+    })
+}
+
+/// Durably removes the watermark of a store of files or of a journal, holding the store's lock.
+///
+/// # Errors
+/// [`OpenError`]. Calling it again removes whatever remains.
+pub fn clear_watermark<'a>(host: &'a Host, root: &'a DiskPath) -> BoxFuture<'a, Result<(), OpenError>> {
+    Box::pin(async move {
+        let (_lock, _) = lock_and_list(host, root, Bugs::NONE).await?;
+        for entry in host.list(root).await? {
+            if entry.name.starts_with(WATERMARK_PREFIX) {
+                host.remove(&root.join(&entry.name)).await?;
+            }
+        }
+        Ok(host.flush_directory(root).await?)
     })
 }
 

@@ -15,7 +15,7 @@ pub const WATERMARK_PREFIX: &str = "forgotten.";
 
 /// The end of the error for a message that a watermark covers.
 pub(crate) const REMEDY: &str = "a clock is or was wrong. If this node's and a sender's were far ahead, correct them, \
-    stop the node and delete the files `forgotten.*` in its store, which allows replays of the forgotten messages";
+    stop the node and run `groundhog store clear DIR watermark`";
 
 /// Exclusive upper bounds on the times in forgotten messages. None of them is a reading of the local clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -44,4 +44,6 @@ crate::bugs::list! { BUILT_IN_PROTECTION "docs/streams.md";
     DepartedChunksKept "departed-chunks-kept" "The chunks of a peer that has left are never evicted, and are kept after they expire, until the memory for chunks is full.";
     DrainPassesRefusedMail "drain-passes-refused-mail" "A drain pass goes on with the later mail of a stream after a temporary refusal, so that the refused mail becomes stale.";
     TombstoneBeforeAdmission "tombstone-before-admission" "A reassembled message gets its tombstone before it is admitted, so that its retries are dropped if the admission fails.";
+    RetiredAtOnce "retired-at-once" "A stream is retired as soon as the wall clock shows it as spent, so a short clock error causes an outage after it has ended.";
+    DrainWaitsForEachMail "drain-waits-for-each-mail" "A drain pass waits for one batch for each mail, so that a direct message can make the rest stale.";
 }

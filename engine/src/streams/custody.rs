@@ -1,6 +1,6 @@
 //! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
-//! Each such mail is a *delivery*. It leaves custody only when the application takes it, or when it is spent.
+//! Each such mail is a *delivery*. It leaves custody only when the application takes it, or some time after it is spent.
 //! A node holds at most [`super::StreamsConfig::custody_entries`] deliveries. At that limit, custody *stalls*: a new
 //! delivery is refused and nothing changes.
 //!
@@ -60,14 +60,19 @@ impl CustodyIndex {
         self.by_spent_time.len()
     }
 
+    /// The number of deliveries that count against the limit at `now`.
+    pub(super) fn unspent_len(&self, now: WallMs) -> usize {
+        self.len() - self.iter().take_while(|held| now > held.entry.spent).count()
+    }
+
     /// Iterates in order of spent time.
     pub(super) fn iter(&self) -> impl Iterator<Item = HeldDelivery> {
         self.by_spent_time.iter().map(|(_, held)| *held)
     }
 
-    /// The earliest spent time of any delivery.
-    pub(super) fn earliest_spent(&self) -> Option<WallMs> {
-        self.iter().next().map(|held| held.entry.spent)
+    /// The earliest spent time of the deliveries that are not spent at `now`.
+    pub(super) fn next_spent(&self, now: WallMs) -> Option<WallMs> {
+        self.iter().map(|held| held.entry.spent).find(|spent| now <= *spent)
     }
 }
 
@@ -103,15 +108,18 @@ impl Streams {
         }
 
         // A stall begins when custody becomes full, and is over when it has room again.
-        let limit = tables.config.custody_entries.get();
-        let was_full = len_before >= limit;
-        let is_full = len_after >= limit;
-        let stall = match custody.earliest_spent() {
+        let was_full = tables.was_stalled;
+        let is_full = tables.is_stalled();
+        let stall = match custody.next_spent(tables.now()) {
             // Unless mail is taken first, the stall lasts until the earliest entry is spent.
             Some(until) if is_full && !was_full => CustodyStall::Full { until },
             _ if was_full && !is_full => CustodyStall::Over,
             _ => return,
         };
-        self.host.report(&EngineEvent::CustodyStall { transition, stall, held: count(len_after) });
+        self.host.report(&EngineEvent::CustodyStall {
+            transition,
+            stall,
+            held: count(custody.unspent_len(tables.now())),
+        });
     }
 }

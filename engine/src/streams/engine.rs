@@ -6,6 +6,7 @@
 //! Each such call runs as one transition on the [`Tables`], which make the decision. This file starts the
 //! transitions and reports their events to the host.
 
+use super::custody::HeldDelivery;
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
 use super::key::{Class, NetworkId, StreamKey, Table};
@@ -15,7 +16,7 @@ use super::message::MessageKind;
 use super::quota::{MessageLimit, QuotaConfig, payer};
 use super::record::{CUSTODY_MAX_ENTRIES, Introducer};
 use super::slots::{Charges, DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
-use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Tables, TransitionOutcome};
+use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Sweep, Tables, TransitionOutcome};
 use super::transaction::spent_with_bugs;
 use super::verify::{Verified, apply_key_bugs};
 use super::waits::{Admitting, PendingVerdict, Reserving, Taking, Waiting};
@@ -28,6 +29,7 @@ use crate::host::observe::CommitEvent;
 use crate::identity::Did;
 use crate::identity::delegation::Signer;
 use crate::identity::signing::Crypto;
+use crate::retention::RETENTION_MS;
 use crate::store::{self, FileStore, StoreConfig};
 use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
@@ -77,6 +79,9 @@ pub struct StreamsConfig {
     /// Transfers in flight per lane. The owner of a connection passes it to
     /// [`Outbound::with_window`](super::lanes::Outbound::with_window).
     pub lane_window: NonZeroU64,
+    /// How long a spent stream or mail is kept unless its room is needed, in milliseconds of running time. A wall clock
+    /// that is ahead for less than this causes no refusals after it is corrected.
+    pub retention_ms: u64,
     /// The enabled injected bugs.
     pub bugs: Bugs,
 }
@@ -95,6 +100,7 @@ impl StreamsConfig {
             lease_length: SEQUENCE_LEASE,
             custody_entries: NonZeroUsize::new(CUSTODY_MAX_ENTRIES).unwrap(),
             lane_window: NonZeroU64::new(LANE_WINDOW).unwrap(),
+            retention_ms: RETENTION_MS,
             bugs: Bugs::NONE,
         }
     }
@@ -145,7 +151,7 @@ impl Streams {
             let report_failure =
                 |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
             let (mut store, scan) = opened.inspect_err(report_failure)?;
-            let mut tables = Tables::new(config);
+            let mut tables = Tables::new(config, host);
             // Separate the usable records from those that are missing or damaged.
             let (restored, bad) = tables.restore(scan);
             store.finish_open(&|| tables.spent_records(host.wall_now())).await.inspect_err(report_failure)?;
@@ -159,6 +165,7 @@ impl Streams {
             let unrestorable = count(tables.unrestorable().len());
             let next_batch = store.next_batch();
             host.observe(CommitEvent::Opened { restored: count(restored.len()), unrestorable, next_batch });
+            tables.read_clock(host);
             if let Some(used) = tables.table_use_if_changed() {
                 host.report(&EngineEvent::TableUse { used });
             }
@@ -203,6 +210,17 @@ impl Streams {
     /// although they were signed for another node: mail to hold, and lookups. Messages that this node only
     /// forwards are not admitted at all.
     pub(crate) fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
+        self.admit_in_series(None, verified, arrival)
+    }
+
+    /// Like [`admit_here`](Self::admit_here), but fails if a batch has failed since [`Self::failed_batches`] returned
+    /// `failed_batches`.
+    pub(super) fn admit_in_series(
+        &self,
+        failed_batches: Option<u64>,
+        verified: &Verified,
+        arrival: Arrival<'_>,
+    ) -> Admitting {
         let transaction = verified.transaction();
         let stream = *verified.stream();
         let sequence = transaction.sequence;
@@ -221,26 +239,32 @@ impl Streams {
         if arrival.introducer == Introducer::Inbox {
             treatment.limit = MessageLimit::Mail;
         }
-        let verdict = self.transact(|tables, staging| {
+        // This stays true if the transition does not run.
+        let mut meets_limit = true;
+        let mut dispatches = false;
+        let verdict = self.transact_in_series(failed_batches, |tables, staging| {
+            let is_in_older_record = tables.has_accepted(&stream, sequence, &verified.encoding_digest);
             let arriving = ArrivingTransaction {
                 stream: &stream,
                 sequence,
-                digest: verified.digest(),
+                digest: if is_in_older_record { &verified.encoding_digest } else { verified.digest() },
                 data_bytes: transaction.data().len() as u64,
                 issued: transaction.issued,
                 spent: spent_with_bugs(transaction, bugs),
                 introducer: arrival.introducer,
                 treatment,
-                now: self.host.wall_now(),
+                now: tables.read_clock(&self.host),
                 monotonic_now: self.quota_clock(verified),
             };
             let outcome = self.admit_and_report(&arriving, tables, staging);
             record = outcome.record;
+            meets_limit = matches!(outcome.result, Err(AdmitError::Refused(_)));
             let verdict = outcome.result?;
+            dispatches = verdict.kind().dispatches();
             // For a fork, this also keeps what is needed to sign the evidence.
             PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
-        Admitting { record, verdict }
+        Admitting { record, meets_limit, dispatches, verdict }
     }
 
     /// The part of an admission that changes the tables. It first removes spent mail and retires spent
@@ -253,8 +277,8 @@ impl Streams {
         staging: &mut Staging<'_, Tables>,
     ) -> TransitionOutcome<Verdict, AdmitError> {
         let custody_before = tables.custody().len();
-        let expired = tables.expire_custody(arriving.now, staging);
-        for retirement_event in &tables.sweep(arriving, staging) {
+        let Sweep { expired, retired } = tables.sweep(arriving, staging);
+        for retirement_event in &retired {
             self.host.report(retirement_event);
         }
 
@@ -296,7 +320,8 @@ impl Streams {
     pub fn taken(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> Taking {
         self.transact(|tables, staging| {
             let custody_before = tables.custody().len();
-            let expired = tables.expire_custody(self.host.wall_now(), staging);
+            tables.read_clock(&self.host);
+            let expired = tables.expire_custody(tables.forget_before(), staging);
             let outcome = tables.take(stream, sequence, digest, staging);
             let change = outcome.result.as_ref().ok().map(|held| (*held, CustodyChange::Taken));
             self.report_custody(custody_before, &expired, change, tables, staging);
@@ -331,8 +356,16 @@ impl Streams {
         &self,
         run: impl FnOnce(&mut Tables, &mut Staging<'_, Tables>) -> Result<T, E>,
     ) -> Waiting<T, E> {
+        self.transact_in_series(None, run)
+    }
+
+    fn transact_in_series<T, E: From<Refusal>>(
+        &self,
+        failed_batches: Option<u64>,
+        run: impl FnOnce(&mut Tables, &mut Staging<'_, Tables>) -> Result<T, E>,
+    ) -> Waiting<T, E> {
         let started = match &self.commit {
-            Some(commit) => commit.transact(run).map_err(Refusal::from),
+            Some(commit) => commit.transact_in_series(failed_batches, run).map_err(Refusal::from),
             None => Err(Refusal::StorageUnavailable),
         };
         // The error is in an `Option` so that the future can move it out when it is polled.
@@ -444,8 +477,12 @@ impl Streams {
         self.read(|tables| tables.stream_count(table)).unwrap_or(0)
     }
 
-    pub(super) fn has_in_custody(&self, digest: &Digest) -> bool {
-        self.read(|tables| tables.custody().iter().any(|held| held.entry.digest == *digest)).unwrap_or(false)
+    pub(super) fn failed_batches(&self) -> u64 {
+        self.commit.as_ref().map_or(0, GroupCommit::persistence_failures)
+    }
+
+    pub(super) fn has_in_custody(&self, is_wanted: impl Fn(HeldDelivery) -> bool) -> bool {
+        self.read(|tables| tables.custody().iter().any(&is_wanted)).unwrap_or(false)
     }
 
     /// Whether `limit` is the node's limit on custody, and not the lower one of a stream.
@@ -473,7 +510,7 @@ impl Streams {
     }
 
     /// Calls `read` with the tables locked. Returns `None` if the node has no store.
-    fn read<T>(&self, read: impl FnOnce(&Tables) -> T) -> Option<T> {
+    pub(super) fn read<T>(&self, read: impl FnOnce(&Tables) -> T) -> Option<T> {
         self.commit.as_ref().map(|commit| commit.read(read))
     }
 }

@@ -5,8 +5,8 @@
 //! include the accepted transaction. Anyone who has that transaction can complete the evidence, which then no
 //! longer relies on trusting the destination.
 //!
-//! A transaction's digest includes the delegation that it was signed under. If an origin signs the same
-//! content at the same sequence under two valid delegations, the digests differ, so that is a fork too.
+//! A fork needs two different signed statements. The same statement under another delegation is a replay, because a
+//! relay can attach that delegation without the origin.
 //!
 //! The *witness* is the destination, in its role as the signer of the evidence.
 
@@ -83,7 +83,7 @@ impl ForkEvidence {
         network_id: NetworkId,
         crypto: Crypto,
     ) -> Self {
-        let statement = witness_statement(&accepted, &incoming, &incoming.digest(), witnessed, network_id);
+        let statement = witness_statement(&accepted, &incoming, witnessed, network_id);
         Self { accepted, incoming, witnessed, seal: Seal::sign(witness, crypto, &statement) }
     }
 
@@ -109,18 +109,21 @@ impl ForkEvidence {
         if witness_account != self.incoming.destination {
             return Err(EvidenceError::NotDestination);
         }
-        let incoming_digest = self.incoming.digest();
-        if incoming_digest == self.accepted {
+        if self.is_accepted(&self.incoming) {
             return Err(EvidenceError::SameDigest);
         }
-        let statement =
-            witness_statement(&self.accepted, &self.incoming, &incoming_digest, self.witnessed, network_id);
+        let statement = witness_statement(&self.accepted, &self.incoming, self.witnessed, network_id);
         if !self.seal.is_signature_over(crypto, &statement) {
             return Err(EvidenceError::BadSignature);
         }
         let Transaction { destination, sequence, .. } = self.incoming;
         let stream = StreamKey { network_id, origin, destination, class: self.incoming.class() };
-        Ok(Fork { stream, sequence, accepted: self.accepted, incoming: incoming_digest })
+        Ok(Fork { stream, sequence, accepted: self.accepted, incoming: self.incoming.digest() })
+    }
+
+    /// Whether the window held this transaction, whichever release had stored it.
+    fn is_accepted(&self, transaction: &Transaction) -> bool {
+        self.accepted == transaction.digest() || self.accepted == transaction.encoding_digest()
     }
 
     /// Like [`ForkEvidence::verify`], and also checks that `accepted` is the accepted transaction, signed by
@@ -135,11 +138,14 @@ impl ForkEvidence {
         let fork = self.verify(network_id, crypto)?;
         let seal = &accepted.seal;
         let statement = accepted.statement(Purpose::Transaction, network_id);
-        let is_authentic = accepted.digest() == self.accepted
+        let is_authentic = self.is_accepted(accepted)
             && seal.delegation.is_signed(network_id, crypto)
             && seal.is_signature_over(crypto, &statement);
         if !is_authentic {
             return Err(EvidenceError::NotAccepted);
+        }
+        if accepted.digest() == fork.incoming {
+            return Err(EvidenceError::SameDigest);
         }
         let has_same_stream_and_sequence = seal.delegation.delegator.did() == fork.stream.origin
             && accepted.destination == fork.stream.destination
@@ -173,15 +179,14 @@ impl ForkEvidence {
     }
 }
 
-/// The statement that the witness signs: both digests, the sequence and the time.
+/// The statement that the witness signs: the accepted digest, the incoming bytes, the sequence and the time.
 fn witness_statement(
     accepted: &Digest,
     incoming: &Transaction,
-    incoming_digest: &Digest,
     witnessed: WallMs,
     network_id: NetworkId,
 ) -> Statement {
-    let both_digests = sha256(&[accepted, incoming_digest]);
+    let both_digests = sha256(&[accepted, &incoming.encoding_digest()]);
     Statement::new(Purpose::ForkEvidence, network_id, &both_digests, [incoming.sequence.0, witnessed.0])
 }
 

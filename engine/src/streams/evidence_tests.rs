@@ -116,3 +116,34 @@ fn evidence_without_its_marker_or_with_trailing_bytes_does_not_decode() {
     let longer = Bytes::from([&encoded[..], &[0]].concat());
     assert!(matches!(ForkEvidence::decode(&longer).unwrap_err(), DecodeError::Wire(_)));
 }
+
+#[test]
+fn another_delegation_of_the_same_key_proves_no_fork() {
+    let case = ForkCase::new();
+    let renewed = fixtures::signer_expiring_at(1, 2, NOW.plus_ms(1), NETWORK, CRYPTO);
+    let validity = (NOW, DEFAULT_LIFETIME_MS);
+    let destination = case.destination.account();
+    let copy = fixtures::sign(
+        &renewed,
+        destination,
+        Class::Application,
+        FORKED_SEQUENCE,
+        ACCEPTED_CONTENT,
+        validity,
+    );
+    // A relay needs no key to make this copy.
+    assert_eq!(copy.seal.signature, case.accepted.seal.signature);
+    let case = ForkCase { incoming: copy, ..case };
+    // The second digest is what an older release has stored.
+    for stored in [case.accepted.digest(), case.accepted.encoding_digest()] {
+        let evidence = case.evidence_signed_by(&case.destination, stored);
+        assert_eq!(evidence.complete(&case.accepted, NETWORK, CRYPTO), Err(EvidenceError::SameDigest));
+    }
+}
+
+#[test]
+fn a_window_of_an_older_release_still_proves_a_real_fork() {
+    let case = ForkCase::new();
+    let evidence = case.evidence_signed_by(&case.destination, case.accepted.encoding_digest());
+    assert!(evidence.complete(&case.accepted, NETWORK, CRYPTO).is_ok());
+}

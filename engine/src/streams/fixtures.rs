@@ -54,9 +54,16 @@ pub(super) fn receiver() -> Arc<Signer> {
     Arc::new(signer(200, 201))
 }
 
-/// The receiving node's configuration, without a quota.
+/// The receiving node's configuration, without a quota. It has no retention, so a test can retire a stream by setting
+/// the wall clock.
 pub(super) fn config(bugs: Bugs) -> StreamsConfig {
-    StreamsConfig { crypto: CRYPTO, quota: None, bugs, ..StreamsConfig::new(NETWORK, receiver().account()) }
+    StreamsConfig {
+        crypto: CRYPTO,
+        quota: None,
+        retention_ms: 0,
+        bugs,
+        ..StreamsConfig::new(NETWORK, receiver().account())
+    }
 }
 
 /// An application transaction to the receiver. `content` distinguishes transactions with the same sequence.

@@ -59,6 +59,17 @@ pub const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
     + CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES
     + CHARGE_MAX_BYTES;
 
+/// The maximum length of a record's file without its value: the frame and the storage key.
+const FILE_OVERHEAD_MAX_BYTES: usize =
+    crate::store::frame::OVERHEAD_BYTES + STORAGE_KEY_PREFIX.len() + ":receiver:".len() + 2 * KEY_MAX_BYTES;
+
+/// The maximum length of a sender record's file.
+pub(super) const SENDER_FILE_MAX_BYTES: usize = FILE_OVERHEAD_MAX_BYTES + SENDER_RECORD_MAX_BYTES;
+
+/// The maximum length of a receiver record's file, without its custody entries.
+pub(super) const RECEIVER_FILE_MAX_BYTES: usize =
+    FILE_OVERHEAD_MAX_BYTES + RECEIVER_RECORD_MAX_BYTES - CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES;
+
 /// The first byte of a sender record: the index of its variant in [`Layout`].
 const SENDER_TAG: u8 = 0;
 

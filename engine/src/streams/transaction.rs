@@ -176,8 +176,21 @@ impl Transaction {
         self.kind.class()
     }
 
-    /// SHA-256 of the whole transaction. Each call hashes it again, so keep the result.
+    /// SHA-256 of the origin's key and of what it has signed. Each call hashes the data again, so keep the result.
+    ///
+    /// It leaves out the rest of the seal, because the signature does not cover the delegation. Anyone can replace that
+    /// with another one of the same key.
     pub fn digest(&self) -> Digest {
+        self.digest_from(&self.signed_hash())
+    }
+
+    pub(super) fn digest_from(&self, signed_hash: &[u8; 32]) -> Digest {
+        let origin = &self.seal.delegation.delegator.0;
+        sha256(&[origin, signed_hash, &self.issued.0.to_be_bytes(), &self.lifetime_ms.to_be_bytes()])
+    }
+
+    /// SHA-256 of its encoding. The records of releases up to 0.1.14 have this in place of [`Self::digest`].
+    pub(super) fn encoding_digest(&self) -> Digest {
         sha256(&[&self.encoded])
     }
 

@@ -107,7 +107,7 @@ proptest! {
         let reference_encoding = postcard::to_vec(&layout).unwrap();
         let expected = &reference_encoding[..];
         prop_assert_eq!(transaction.encoded(), expected);
-        prop_assert_eq!(transaction.digest(), sha256(&[expected]));
+        prop_assert_eq!(transaction.encoding_digest(), sha256(&[expected]));
 
         let decoded = Payload::decode(payload.encoded().clone()).unwrap();
         prop_assert_eq!(decoded.transaction.encoded(), transaction.encoded());

@@ -5,7 +5,7 @@
 //!
 //! Both signatures are made over a `Statement`: the transaction's *signed hash*, issue time and lifetime,
 //! tagged with the network and a purpose. The signed hash covers its data and addressing. Its *digest* is a
-//! second hash, of the whole encoded transaction, by which a window tells a replay from a fork.
+//! second hash, of the origin and the whole statement, by which a window tells a replay from a fork.
 //!
 //! The verifier also adds up its hashing and signature checks as `Work`, which the simulator turns into
 //! processor time.
@@ -76,6 +76,8 @@ pub struct Verified {
     payload: Payload,
     stream: StreamKey,
     digest: Digest,
+    /// What an older record has in place of `digest`.
+    pub(super) encoding_digest: Digest,
     /// The time of verification.
     at: WallMs,
 }
@@ -103,7 +105,7 @@ impl Verified {
 
     /// Replaces the digest with one from a recording, for a transaction that was rebuilt from that recording.
     ///
-    /// A real node must not call this: fork detection depends on the digest covering the whole transaction.
+    /// An application must not call this: fork detection depends on the digest covering all that was signed.
     #[doc(hidden)]
     #[must_use]
     pub fn with_recorded_digest(self, digest: Digest) -> Self {
@@ -151,13 +153,14 @@ impl Verifier {
         self.work.hashed_bytes += count(transaction.data().len());
         let origin = self.check_proof(Proof::Transaction, &transaction.seal, &of_origin, now)?;
         self.check_proof(Proof::Payload, &payload.seal, &of_hop, now)?;
-        let digest = transaction.digest();
+        let digest = transaction.digest_from(&hash);
+        let encoding_digest = transaction.encoding_digest();
         self.work.hashed_bytes += count(transaction.encoded().len());
         let destination = transaction.destination;
         let class = transaction.class();
         let stream = StreamKey { network_id: self.network_id, origin, destination, class };
         let stream = apply_key_bugs(stream, &transaction.seal.delegation, self.bugs);
-        Ok(Verified { payload, stream, digest, at: now })
+        Ok(Verified { payload, stream, digest, encoding_digest, at: now })
     }
 
     /// Verifies only the origin's proof at time `now`, and returns the origin. Fork evidence needs this,

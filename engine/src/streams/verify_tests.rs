@@ -152,13 +152,13 @@ fn relaying_changes_the_payload_but_not_the_transaction() {
 }
 
 #[test]
-fn another_delegatee_keeps_the_stream() {
+fn another_delegatee_keeps_the_stream_and_the_digest() {
     // Account 1 signs the same draft with the keys of seeds 2 and 9.
     let signed_with = |delegatee| {
         verify(signed_payload(&draft(), &signer(1, delegatee), &hop_signer(), NETWORK, CRYPTO), NOW).unwrap()
     };
     assert_eq!(signed_with(2).stream(), signed_with(9).stream());
-    assert_ne!(signed_with(2).digest(), signed_with(9).digest());
+    assert_eq!(signed_with(2).digest(), signed_with(9).digest());
 }
 
 #[test]

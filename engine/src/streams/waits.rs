@@ -103,13 +103,17 @@ impl PendingVerdict {
 #[must_use = "the transaction is lost if its admission is not awaited"]
 pub struct Admitting {
     pub(super) record: Option<RecordName>,
+    /// Whether a limit or an error refuses it, whatever becomes of its batch.
+    pub(super) meets_limit: bool,
+    /// Whether it is dispatched if its batch succeeds.
+    pub(super) dispatches: bool,
     pub(super) verdict: Waiting<PendingVerdict, AdmitError>,
 }
 
 impl Admitting {
     /// An admission that was refused before it reached the tables. It yields `error` at once.
     pub(super) fn refused(error: AdmitError) -> Self {
-        Self { record: None, verdict: Waiting(Err(Some(error))) }
+        Self { record: None, meets_limit: false, dispatches: false, verdict: Waiting(Err(Some(error))) }
     }
 
     /// The record of the transaction's stream; `None` if no record was consulted.

@@ -12,7 +12,7 @@ pub const WINDOW_SLOTS: u64 = 32;
 /// How far below the highest sequence the window reaches.
 pub(crate) const WINDOW_BACKTRACK: u64 = WINDOW_SLOTS - 1;
 
-/// SHA-256 of a whole transaction, its delegation and signature included.
+/// Identifies a transaction; see [`Transaction::digest`](super::transaction::Transaction::digest).
 pub type Digest = [u8; 32];
 
 crate::named! {

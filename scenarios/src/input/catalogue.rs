@@ -76,6 +76,7 @@ pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match REGISTERED.g
 
 const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "tour", "starter", "crash-mid-batch", "lane-interleaving", "skewed-clocks", "clocks-set-back",
+    "wrong-minute", "guard-wrong-minute", "registry-wrong-minute", "returning-node",
     "origin-flood", "connection-rotation", "newcomer-after-rotation", "quota-burst", "replay-storm", "two-allocators",
     "sender-table-full", "spent-backlog", "tight-tables", "tight-custody", "malformed-records",
     "retirement", "bad-records", "operator-clear", "hard-cutover",

@@ -74,13 +74,23 @@ impl Times {
 /// The closest plan for the build that has printed `version`, if that would reject `plan`.
 pub fn plan_for_version(plan: &Plan, version: &str) -> Option<Plan> {
     const LAST_WITHOUT_CREATION_MARKER: u64 = 13;
+    const LAST_WITHOUT_RETENTION: u64 = 14;
     let patch: u64 = version.split_whitespace().find_map(|word| word.strip_prefix("0.1."))?.parse().ok()?;
-    if patch > LAST_WITHOUT_CREATION_MARKER {
-        return None;
+    let mut adapted = plan.clone();
+    if patch <= LAST_WITHOUT_RETENTION {
+        adapted = without_retention(&adapted).unwrap_or(adapted);
     }
-    let mut adapted = plan.without_creation_marker().unwrap_or_else(|| plan.clone());
-    adapted.nodes.iter_mut().for_each(|node| node.role = None);
+    if patch <= LAST_WITHOUT_CREATION_MARKER {
+        adapted = adapted.without_creation_marker().unwrap_or(adapted);
+        adapted.nodes.iter_mut().for_each(|node| node.role = None);
+    }
     (adapted != *plan).then_some(adapted)
+}
+
+fn without_retention(plan: &Plan) -> Option<Plan> {
+    let mut json = serde_json::to_value(plan).ok()?;
+    json["config"].as_object_mut()?.shift_remove("retention_ms")?;
+    Plan::from_json(&json.to_string()).ok()
 }
 
 #[cfg(all(test, feature = "builtin"))]
@@ -111,6 +121,10 @@ mod tests {
         assert!(!crash_rules(&plan).iter().all(is_known));
         let adapted = plan_for_version(&plan, "groundhog 0.1.13 (madsim executor)").unwrap();
         assert!(crash_rules(&adapted).iter().all(is_known));
-        assert!(plan_for_version(&plan, "groundhog 0.1.14 (madsim executor)").is_none());
+        let for_last_release = plan_for_version(&plan, "groundhog 0.1.14 (madsim executor)").unwrap();
+        assert!(
+            plan.to_json().contains("retention_ms") && !for_last_release.to_json().contains("retention_ms")
+        );
+        assert!(plan_for_version(&plan, "groundhog 0.1.15 (madsim executor)").is_none());
     }
 }

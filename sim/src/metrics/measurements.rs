@@ -42,6 +42,8 @@ pub struct Measurements<'a> {
     pub effects: Vec<KindEffect<'a>>,
     /// The longest time for which a sender was refused for a reason that is traced to no fault.
     pub lockout: Option<Estimate>,
+    /// The nodes for which messages still failed an hour after their fault had ended.
+    pub out_of_service: Vec<crate::units::NodeId>,
     /// For each kind of fault or burst, how many affected the steady traffic. The count may be zero.
     pub met_traffic: Counts<'a>,
     pub fault_sizes: Vec<FaultSize>,

@@ -19,6 +19,8 @@ pub(crate) mod registered;
 #[cfg(feature = "registry")]
 pub(crate) mod registry;
 mod resolve;
+#[cfg(any(feature = "streams", feature = "guard", feature = "registry"))]
+mod retention;
 #[cfg(feature = "streams")]
 pub mod streams;
 

@@ -62,8 +62,11 @@ async fn a_migration_raises_the_watermark_only_after_its_quarantine() {
 
     node.advance_ms(HORIZON_MS + 1);
     let replay = Message { shown: Some(Shown::Durable), ..original };
-    assert_eq!(node.receive_when_stamped(replay).await, "forgotten");
+    assert_eq!(node.receive_when_stamped(replay).await, "quarantined");
     node.advance_ms(0);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined", "the low reading may be right");
+    node.restart().await;
+    node.advance_ms(HORIZON_MS + 1);
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
     node.restart().await;
     assert_eq!(node.receive_when_stamped(replay).await, "forgotten");

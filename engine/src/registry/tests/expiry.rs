@@ -88,9 +88,14 @@ fn a_clock_that_is_set_back_refuses_only_what_may_be_forgotten() {
     assert_eq!(server.submit_and_answer(expiring_after(1, 10)), "expired");
 
     set_clock_after_start(&server, 0);
+    assert_eq!(server.submit_and_answer(expiring_after(1, 10)), "already-received", "it is retained");
+
+    server.machine.pass(std::time::Duration::from_hours(2));
+    assert_eq!(server.submit_and_answer(expiring_after(4, 7_300)), "accept");
+    set_clock_after_start(&server, 0);
     assert_eq!(server.submit_and_answer(expiring_after(1, 10)), "forgotten");
     assert_eq!(
-        server.submit_and_answer(expiring_after(3, 11)),
+        server.submit_and_answer(expiring_after(3, 1_101)),
         "accept",
         "the wrong reading leaves no trace"
     );

@@ -49,7 +49,7 @@ async fn streams_are_separate_per_class_and_origin_but_not_per_delegatee() {
         );
         assert_eq!(
             node.verdict(signed_by(&alice_with_new_key, class)).await,
-            "fork",
+            "replay",
             "another delegatee, the same stream"
         );
     }
@@ -228,4 +228,13 @@ proptest! {
             Ok(())
         })?;
     }
+}
+
+#[tokio::test]
+async fn a_copy_under_another_delegation_is_a_replay() {
+    let node = TestNode::start().await;
+    assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
+    let renewed =
+        fixtures::signer_expiring_at(ALICE, DELEGATEE, fixtures::NOW, fixtures::NETWORK, fixtures::CRYPTO);
+    assert_eq!(node.verdict(transaction(&renewed, 5, CONTENT)).await, "replay");
 }

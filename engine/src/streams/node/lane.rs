@@ -125,6 +125,9 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             match self.unpack(bytes, route, &mut tag).await {
                 Ok(Some(candidate)) => {
                     OptionFuture::from(self.node.streams.host.charge_admission()).await;
+                    if candidate.message.transaction().destination == self.node.streams.config.account {
+                        self.node.mail_gate.pass(candidate.message.transaction()).await;
+                    }
                     self.submit(candidate, tag);
                 }
                 Ok(None) => self.transport.release(tag),

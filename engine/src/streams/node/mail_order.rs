@@ -26,8 +26,12 @@ impl<Tag> DecodedMail<Tag> {
         Some(self.held.as_ref().ok()?.payload.transaction.seal.delegation.delegator)
     }
 
-    fn claimed_sequence(&self) -> Option<Sequence> {
+    pub fn claimed_sequence(&self) -> Option<Sequence> {
         Some(self.held.as_ref().ok()?.payload.transaction.sequence)
+    }
+
+    pub fn claim(&self) -> Option<(PublicKey, Sequence)> {
+        self.claimed_origin().zip(self.claimed_sequence())
     }
 }
 
@@ -40,6 +44,10 @@ pub(super) struct DueMail<Tag> {
 impl<Tag> DueMail<Tag> {
     pub fn sequence(&self) -> Sequence {
         self.message.transaction().sequence
+    }
+
+    pub const fn origin(&self) -> PublicKey {
+        self.message.transaction().seal.delegation.delegator
     }
 
     fn would_make_stale(&self, earlier: Sequence) -> bool {

@@ -15,6 +15,7 @@ use crate::streams::window::{Digest, VerdictKind};
 use crate::streams::{Streams, StreamsConfig};
 use crate::units::WallMs;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use std::sync::{Arc, Mutex};
 
 /// Admitting this sequence makes sequence 0 stale.
@@ -97,11 +98,84 @@ async fn each_stream_is_admitted_in_order_and_keeps_its_turns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_write_is_tried_again_at_the_next_turn_of_its_stream() {
+async fn failed_writes_cost_no_mail_and_keep_its_order() {
+    for failures in 1..=4 {
+        let machine = TestMachine::new();
+        let node = boot(&machine, None).await;
+        (0..failures).for_each(|_| machine.fail("write", "", DiskErrorKind::Io));
+        assert_eq!(
+            drain(&node, (0..64).map(mail)).await.len() + drain(&node, (0..64).map(mail)).await.len(),
+            64
+        );
+    }
     let machine = TestMachine::new();
     let node = boot(&machine, None).await;
-    machine.fail("write", "", DiskErrorKind::NoSpace);
-    assert_eq!(drain(&node, [mail(0), other_mail(99), mail(FAR)]).await, [99, 0, FAR]);
+    machine.fail("write", "", DiskErrorKind::Io);
+    assert_eq!(drain(&node, [mail(0), other_mail(99), mail(FAR)]).await, [0, FAR, 99]);
+}
+
+#[tokio::test]
+async fn a_full_inbox_takes_two_batches() {
+    let machine = TestMachine::new();
+    let node = boot(&machine, None).await;
+    machine.take_disk_log();
+    assert_eq!(drain(&node, (0..64).map(mail)).await, Vec::from_iter(0..64));
+    let log = machine.take_disk_log();
+    assert_eq!(log.iter().filter(|line| line.starts_with("flush directory")).count(), 2, "{log:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelled_group_whose_mail_is_lost_does_not_fill_custody() {
+    let node = boot(&TestMachine::new(), None).await;
+    assert!(drain(&node, (0..64).map(mail)).now_or_never().is_none());
+    let taker = Taker(&node, Mutex::new(0));
+    node.drain_inbox((0..10).map(other_mail).collect(), &taker, drop).await;
+    assert_eq!(*locked(&taker.1), 10);
+}
+
+#[tokio::test]
+async fn full_custody_is_delivered_again_whatever_digests_the_carrier_gives() {
+    let machine = TestMachine::new();
+    drain(&boot(&machine, None).await, (0..64).map(mail)).await;
+    let renamed = (0..64).map(|sequence| Mail { digest: [sequence as u8; 32], ..mail(sequence) });
+    let node = boot(&machine, None).await;
+    assert_eq!(drain(&node, std::iter::once(other_mail(99)).chain(renamed)).await, Vec::from_iter(0..64));
+}
+
+#[tokio::test]
+async fn a_message_that_is_a_window_ahead_waits_until_the_mail_is_durable() {
+    let machine = TestMachine::new();
+    let node = boot(&machine, None).await;
+    let is_stopped = |origin: &Signer, sequence| {
+        node.mail_gate.pass(&fixtures::transaction(origin, sequence, 0)).now_or_never().is_none()
+    };
+    let mut pass = Box::pin(drain(&node, [mail(0), mail(1)]));
+    assert!((&mut pass).now_or_never().is_none());
+    assert!(is_stopped(&signer(1, 2), FAR));
+    assert!(!is_stopped(&signer(1, 2), FAR - 1) && !is_stopped(&signer(7, 8), FAR));
+
+    // A cancelled pass opens the gate, and the next one delivers its mail.
+    drop(pass);
+    assert!(!is_stopped(&signer(1, 2), FAR));
+    assert_eq!(drain(&node, [mail(0), mail(1)]).await, [0, 1]);
+}
+
+/// Takes each mail as it is dispatched.
+struct Taker<'a>(&'a Node, Mutex<usize>);
+
+impl Application<()> for Taker<'_> {
+    async fn dispatch(&self, (): &(), mail: &Verified, _: VerdictKind) {
+        self.0.take_mail(mail.stream(), mail.transaction().sequence, mail.digest()).await.unwrap();
+        *locked(&self.1) += 1;
+    }
+}
+
+#[tokio::test]
+async fn one_pass_delivers_more_than_custody_holds_if_the_application_takes_it() {
+    let node = boot(&TestMachine::new(), None).await;
+    let taker = Taker(&node, Mutex::new(0));
+    node.drain_inbox((0..150).map(mail).collect(), &taker, drop).await;
+    assert_eq!(*locked(&taker.1), 150);
 }
 
 #[tokio::test]

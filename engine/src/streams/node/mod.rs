@@ -9,8 +9,10 @@
 
 mod application;
 mod connection;
+mod drain;
 mod lane;
 mod mail;
+mod mail_gate;
 mod mail_order;
 #[cfg(test)]
 mod mail_order_tests;
@@ -36,6 +38,7 @@ use crate::identity::Did;
 use crate::identity::delegation::Signer;
 use crate::locked;
 use crate::units::WallMs;
+use mail_gate::MailGate;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -52,6 +55,7 @@ pub struct Node {
     /// Mail that this incarnation has dispatched and the application has not taken yet, with its spent time.
     /// A later pass over the relay inbox skips this mail instead of dispatching it again.
     untaken_mail: Mutex<BTreeMap<Digest, WallMs>>,
+    mail_gate: MailGate,
     /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
     first_links: Mutex<BTreeMap<Did, Arc<Link>>>,
 }
@@ -71,6 +75,7 @@ impl Node {
             chunk_bytes: None,
             reassembly: Mutex::new(reassembly),
             untaken_mail: Mutex::default(),
+            mail_gate: MailGate::default(),
             first_links: Mutex::default(),
         }
     }

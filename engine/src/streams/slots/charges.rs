@@ -63,6 +63,11 @@ impl Charges {
         self.streams[self.slots().len()]
     }
 
+    /// The streams of all introducers.
+    pub(in crate::streams) fn total(&self) -> u32 {
+        self.streams.iter().sum()
+    }
+
     /// Streams above their slots' floors.
     pub const fn pooled(&self) -> u32 {
         self.pooled

@@ -3,8 +3,6 @@
 use super::SpentIndex;
 use crate::identity::Did;
 use crate::streams::key::{Class, NetworkId, StreamKey};
-use crate::streams::record::Introducer;
-use crate::streams::slots::SlotIndex;
 use crate::units::WallMs;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -24,38 +22,24 @@ fn stream_number(stream: &StreamKey) -> u8 {
     stream.origin.0[0]
 }
 
-fn introducer(number: u8) -> Introducer {
-    match number {
-        0 => Introducer::Inbox,
-        1 => Introducer::Own,
-        slot => Introducer::Slot(SlotIndex::new(slot.into())),
-    }
-}
-
 #[test]
 fn a_stream_is_spent_only_after_its_spent_time() {
     let mut index = SpentIndex::default();
     let spent_at_10 = |_: &StreamKey| WallMs(10);
     let spent_at_20 = |_: &StreamKey| WallMs(20);
-    index.insert(introducer(0), WallMs(10), stream(1));
-    assert_eq!(index.first_spent(None, WallMs(10), spent_at_10), None);
-    assert_eq!(index.first_spent(None, WallMs(11), spent_at_10), Some(stream(1)));
-    assert_eq!(index.first_spent(Some(introducer(1)), WallMs(11), spent_at_10), None);
+    index.insert(WallMs(10), stream(1));
+    assert_eq!(index.first_spent(WallMs(10), spent_at_10), None);
+    assert_eq!(index.first_spent(WallMs(11), spent_at_10), Some(stream(1)));
 
     // The spent time is extended to 20 while the indexed time is still 10. `first_spent` does not find
     // the stream spent, and indexes it under 20, where `remove` then finds it.
-    assert_eq!(
-        index.first_spent(None, WallMs(11), spent_at_20),
-        None,
-        "its spent time is after its indexed time"
-    );
-    index.remove(introducer(0), WallMs(20), stream(1));
+    assert_eq!(index.first_spent(WallMs(11), spent_at_20), None, "its spent time is after its indexed time");
+    index.remove(WallMs(20), stream(1));
     assert_eq!(index, SpentIndex::default(), "nothing is left behind");
 }
 
 #[derive(Clone, Copy)]
 struct ModelStream {
-    introducer: Introducer,
     spent: WallMs,
     indexed: WallMs,
 }
@@ -63,12 +47,10 @@ struct ModelStream {
 /// The streams by their number.
 type Model = BTreeMap<u8, ModelStream>;
 
-/// A change to one stream, which is followed by queries at the time `now`.
+/// A change to one stream, which is followed by a query at the time `now`.
 #[derive(Clone, Copy, Debug)]
 struct Step {
     stream_number: u8,
-    /// The stream's introducer if it is new. One query is restricted to this introducer.
-    introducer: Introducer,
     /// The stream's new spent time.
     spent: WallMs,
     /// Whether to remove the stream instead, if it exists.
@@ -77,10 +59,9 @@ struct Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let fields = (0u8..12, 0u8..4, 0u64..20, proptest::bool::weighted(1.0 / 6.0), 0u64..=20);
-    fields.prop_map(|(stream_number, introducer_number, spent, removes, now)| Step {
+    let fields = (0u8..12, 0u64..20, proptest::bool::weighted(1.0 / 6.0), 0u64..=20);
+    fields.prop_map(|(stream_number, spent, removes, now)| Step {
         stream_number,
-        introducer: introducer(introducer_number),
         spent: WallMs(spent),
         removes,
         now: WallMs(now),
@@ -89,19 +70,19 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Applies a step's change to both the index and the model.
 fn apply(step: Step, index: &mut SpentIndex, model: &mut Model) {
-    let Step { stream_number: number, introducer, spent, .. } = step;
+    let Step { stream_number: number, spent, .. } = step;
     match model.get(&number).copied() {
         None => {
-            index.insert(introducer, spent, stream(number));
-            model.insert(number, ModelStream { introducer, spent, indexed: spent });
+            index.insert(spent, stream(number));
+            model.insert(number, ModelStream { spent, indexed: spent });
         }
         Some(entry) if step.removes => {
-            index.remove(entry.introducer, entry.indexed, stream(number));
+            index.remove(entry.indexed, stream(number));
             model.remove(&number);
         }
         // A spent time that moves back, as in an undo, must be indexed at once.
         Some(entry) if spent < entry.indexed => {
-            index.move_stream(entry.introducer, entry.indexed, spent, stream(number));
+            index.move_stream(entry.indexed, spent, stream(number));
             model.insert(number, ModelStream { spent, indexed: spent, ..entry });
         }
         // Any other change leaves the index out of date.
@@ -111,19 +92,10 @@ fn apply(step: Step, index: &mut SpentIndex, model: &mut Model) {
     }
 }
 
-/// What `first_spent` must return. Ties are broken by the introducer, and then by the stream.
-fn expected_first_spent(
-    model: &Model,
-    now: WallMs,
-    only_introducer: Option<Introducer>,
-) -> Option<StreamKey> {
-    model
-        .iter()
-        .filter(|(_, entry)| now > entry.spent)
-        .filter(|(_, entry)| only_introducer.is_none_or(|wanted| wanted == entry.introducer))
-        .map(|(number, entry)| (entry.spent, entry.introducer, stream(*number)))
-        .min()
-        .map(|(_, _, stream)| stream)
+/// What `first_spent` must return. Ties are broken by the stream.
+fn expected_first_spent(model: &Model, now: WallMs) -> Option<StreamKey> {
+    let spent = model.iter().filter(|(_, entry)| now > entry.spent);
+    spent.map(|(number, entry)| (entry.spent, stream(*number))).min().map(|(_, stream)| stream)
 }
 
 proptest! {
@@ -133,18 +105,13 @@ proptest! {
         let mut model = Model::new();
         for step in steps {
             apply(step, &mut index, &mut model);
-            let now = step.now;
-
-            for only_introducer in [None, Some(step.introducer)] {
-                let expected = expected_first_spent(&model, now, only_introducer);
-                let reindex = |stream: &StreamKey| {
-                    let entry = model.get_mut(&stream_number(stream)).expect("the stream is in the model");
-                    entry.indexed = entry.spent;
-                    entry.spent
-                };
-                let actual = index.first_spent(only_introducer, now, reindex);
-                prop_assert_eq!(actual, expected);
-            }
+            let expected = expected_first_spent(&model, step.now);
+            let reindex = |stream: &StreamKey| {
+                let entry = model.get_mut(&stream_number(stream)).expect("the stream is in the model");
+                entry.indexed = entry.spent;
+                entry.spent
+            };
+            prop_assert_eq!(index.first_spent(step.now, reindex), expected);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Counts each introducer's spent streams without visiting them.
 //!
-//! Spent streams stay in the table until admissions retire them, and anyone can connect meanwhile. A connection
+//! Spent streams stay in the table until admissions retire them, but count against no share. A new stream or connection
 //! needs these counts, which the lazy [`SpentIndex`](super::SpentIndex) could only give by a scan.
 
 use crate::streams::record::Introducer;
@@ -32,6 +32,15 @@ impl SpentTimes {
             self.insert(introducer, new);
             self.remove(introducer, old);
         }
+    }
+
+    /// The earliest time of the streams that are not spent at `now`.
+    pub fn next_spent(&self, now: WallMs) -> Option<WallMs> {
+        self.0
+            .values()
+            .filter_map(|times| times.get(times.partition_point(|time| now > *time)))
+            .min()
+            .copied()
     }
 
     /// The introducers that have spent streams at `now`, each with their number.

@@ -6,7 +6,7 @@
 //! 2. Refuse a stream whose record is bad, and a transaction that is spent.
 //! 3. Pass a link-local transaction to its link's window.
 //! 4. Redeliver mail that is in custody, and refuse any other transaction that the watermark covers.
-//! 5. Check a new stream against the table's capacity and its introducer's share.
+//! 5. Check a new stream against the table's capacity and its introducer's share. A spent stream counts as new.
 //! 6. Check new mail against the custody limit.
 //! 7. Get the window's verdict.
 //! 8. Charge the quota.
@@ -104,7 +104,9 @@ impl Tables {
                 let error = AdmitError::Forgotten { stream: *stream, sequence };
                 error_outcome(Some(RecordId::new(Table::Receiver, stream).key.name), error.id(), error)
             }
-            None if receiver.is_some() => self.admit_to_existing_stream(arriving, staging),
+            None if receiver.is_some_and(|receiver| !self.is_spent(receiver, now)) => {
+                self.admit_to_existing_stream(arriving, staging)
+            }
             None => self.admit_to_new_stream(arriving, staging),
         }
     }
@@ -113,6 +115,14 @@ impl Tables {
     pub fn fits_window(&self, stream: &StreamKey, sequence: Sequence) -> bool {
         let Some(receiver) = self.receivers.get(stream) else { return true };
         sequence >= receiver.window.retained_min() && receiver.window.accepted(sequence).is_none()
+    }
+
+    /// Whether the window or the custody of `stream` has this digest at this sequence.
+    pub fn has_accepted(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> bool {
+        self.receivers.get(stream).is_some_and(|receiver| {
+            receiver.window.accepted(sequence) == Some(digest)
+                || receiver.custody.iter().any(|entry| entry.is(sequence, digest))
+        })
     }
 
     /// Admission to an existing stream.
@@ -188,7 +198,8 @@ impl Tables {
         TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) }
     }
 
-    /// Admission that creates a stream.
+    /// Admission that creates a stream, or renews a spent one. That keeps its window, which a clock that is set back
+    /// needs again.
     fn admit_to_new_stream(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
@@ -197,7 +208,7 @@ impl Tables {
         let ArrivingTransaction { stream, sequence, digest, introducer, spent, issued, .. } = *arriving;
         let record_id = RecordId::new(Table::Receiver, stream);
         let key = record_id.key;
-        if let Err(limit) = self.check_room_for_new_stream(introducer, arriving.now) {
+        if let Err(limit) = self.check_room_for_new_stream(arriving) {
             self.increment_counter(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
             // The refusal waits until the streams that fill the table are durable, because a failed batch
             // could remove them.
@@ -212,7 +223,7 @@ impl Tables {
         if let Err(error) = result {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
-        self.insert_receiver(Box::new(ReceiverStream {
+        let mut receiver = Box::new(ReceiverStream {
             record_id,
             window: Window::first(sequence, *digest),
             custody: Vec::new(),
@@ -220,7 +231,16 @@ impl Tables {
             spent,
             issued,
             indexed_time: spent,
-        }));
+        });
+        if let Some(previous) = self.remove_receiver(stream) {
+            receiver.window.clone_from(&previous.window);
+            let (verdict, _) = receiver.window.observe(sequence, digest);
+            assert!(verdict.kind().admits(), "the sweep retires a spent stream whose window is in the way");
+            receiver.custody.clone_from(&previous.custody);
+            receiver.issued = issued.max(previous.issued);
+            staging.stage(key, Undo::Renewed(previous));
+        }
+        self.insert_receiver(receiver);
         self.stage_new_stream(key, staging);
         self.take_into_custody(key, arriving, staging);
         TransitionOutcome {
@@ -277,15 +297,12 @@ impl Tables {
     }
 
     /// Checks a new stream against the table's capacity and its introducer's share.
-    fn check_room_for_new_stream(&self, introducer: Introducer, now: WallMs) -> Result<(), CapacityLimit> {
-        if !self.has_room(Table::Receiver) {
+    fn check_room_for_new_stream(&self, arriving: &ArrivingTransaction<'_>) -> Result<(), CapacityLimit> {
+        let ArrivingTransaction { stream, introducer, now, .. } = *arriving;
+        if !self.has_room_for(stream) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // Spent streams must not cause a refusal, but `sweep` retires at most `SWEPT_AT_A_TIME` per
-        // admission, so some may remain. A full share is therefore checked again without them.
-        //
-        // Ignoring them cannot make the table grow: if any remain, `sweep` has just removed that many
-        // streams, and this admission adds only one.
+        // Spent streams count against no share. Counting them takes longer, and is needed only if the share looks full.
         if self.check_share(introducer, &self.charges).is_ok() {
             return Ok(());
         }

@@ -12,7 +12,7 @@ use crate::streams::quota::QuotaCounters;
 use crate::streams::record::Introducer;
 use crate::streams::slots::CapacityLimit;
 use crate::streams::window::Verdict;
-use crate::units::count;
+use crate::units::{WallMs, count};
 
 /// New streams refused at each limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,8 @@ impl RefusedByLimit {
     }
 }
 
-/// The use of each limit of the receiver table, including streams whose first record is not durable yet.
+/// The use of each limit of the receiver table, including streams whose first record is not durable yet. What is spent
+/// does not count, because it gives way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableUse {
     /// Streams in the table, except those whose records are missing or damaged.
@@ -107,20 +108,23 @@ impl Tables {
     /// The use of the receiver table's limits, or `None` if it has not changed since the last call.
     /// Admissions that change nothing thus skip the computation.
     pub fn table_use_if_changed(&mut self) -> Option<TableUse> {
-        let previous_custody_len = std::mem::replace(&mut self.reported_custody_len, self.custody.len());
-        let stream_changes = std::mem::take(&mut self.unreported_stream_changes);
-        if stream_changes == 0 && previous_custody_len == self.custody.len() {
+        let now = self.now();
+        if self.use_holds_during.as_ref().is_some_and(|period| period.contains(&now)) {
             return None;
         }
-        let charges = &self.charges;
-        Some(TableUse {
-            streams: count(self.receivers.len()),
+        let next_spent =
+            self.spent_times.next_spent(now).into_iter().chain(self.custody.next_spent(now)).min();
+        self.use_holds_during = Some(now..=next_spent.unwrap_or(WallMs(u64::MAX)));
+        let charges = self.unspent_charges(now);
+        let used = TableUse {
+            streams: charges.total(),
             fullest_slot: charges.slots().iter().copied().max().unwrap_or(0),
             pool: charges.pooled(),
             inbox: charges.of(Introducer::Inbox),
             own: charges.of(Introducer::Own),
-            custody: count(self.custody.len()),
-        })
+            custody: count(self.custody.unspent_len(now)),
+        };
+        (self.reported_use.replace(used) != Some(used)).then_some(used)
     }
 
     /// Increments a counter. Counters are never written to disk, so only an undo is staged, in case the

@@ -1,8 +1,8 @@
 //! Custody operations on the tables: adding, redelivering, taking and expiring mail.
 //!
 //! Each entry is kept in two places: its stream's list, which is written to the record, and the node-wide
-//! custody index. A spent entry leaves memory at the next admission or take, and leaves its record when that
-//! is next written. An entry stays even if a pass over the relay inbox does not find its mail, because
+//! custody index. A spent entry leaves memory at an admission or take after its retention, or when its room is
+//! needed. It leaves its record when that is next written. An entry stays even if a pass over the relay inbox does not find its mail, because
 //! another carrier may still have it.
 
 use super::state::Undo;
@@ -23,8 +23,8 @@ use crate::units::{Sequence, WallMs};
 pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;
 
 impl Tables {
-    /// Removes every spent entry from memory and returns them. The custody limit bounds their number. A
-    /// [`HeldDelivery`] is one entry together with its stream.
+    /// Removes the entries that are spent at `now` from memory and returns them. The custody limit bounds their
+    /// number. A [`HeldDelivery`] is one entry together with its stream.
     pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
         // The custody index is ordered by spent time.
         let expired: Vec<_> = self.custody.iter().take_while(|held| now > held.entry.spent).collect();
@@ -79,6 +79,32 @@ impl Tables {
         dropped
     }
 
+    /// Whether unspent mail fills custody.
+    pub fn is_stalled(&self) -> bool {
+        self.custody_room(self.now()) == 0
+    }
+
+    /// How many more mails custody can take at `now`.
+    pub fn custody_room(&self, now: WallMs) -> usize {
+        self.config.custody_entries.get().saturating_sub(self.custody.unspent_len(now))
+    }
+
+    /// How many more mails the record of `stream` can hold in custody at `now`.
+    pub fn custody_room_in_record(&self, stream: &StreamKey, now: WallMs) -> usize {
+        let entries = self.receivers.get(stream).into_iter().flat_map(|receiver| &receiver.custody);
+        CUSTODY_MAX_ENTRIES - entries.filter(|entry| now <= entry.spent).count()
+    }
+
+    /// Whether this is new mail that finds custody full, if the spent entries count.
+    pub(super) fn needs_room_in_custody(&self, arriving: &ArrivingTransaction<'_>) -> bool {
+        let receiver = self.receivers.get(arriving.stream);
+        let is_full = self.custody.len() >= self.config.custody_entries.get()
+            || receiver.is_some_and(|receiver| receiver.custody.len() >= CUSTODY_MAX_ENTRIES);
+        arriving.introducer == Introducer::Inbox
+            && is_full
+            && !receiver.is_some_and(|receiver| self.is_redelivery(receiver, arriving))
+    }
+
     /// Whether this delivery from the relay inbox is already in custody.
     pub(super) fn is_redelivery(
         &self,
@@ -120,7 +146,7 @@ impl Tables {
             staging.depend_on(self.receivers[&delivery.stream].record_id.key);
         }
         // Unless mail is taken, custody stays full until its earliest entry is spent.
-        let until = self.custody.earliest_spent().expect("custody is full");
+        let until = self.custody.next_spent(arriving.now).expect("custody is full");
         Err(Refusal::RelayCustodyFull {
             stream: *arriving.stream,
             sequence: arriving.sequence,
@@ -142,6 +168,7 @@ impl Tables {
         }
         let held = arriving.held_delivery();
         self.custody.insert(held);
+        self.use_holds_during = None;
         let receiver = self.receivers.get_mut(&held.stream).expect("the stream is in the table");
         receiver.custody.push(held.entry);
         self.counters.custody.taken_in += 1;
@@ -156,6 +183,7 @@ impl Tables {
         let index = index.expect("an indexed entry is in its stream");
         receiver.custody.remove(index);
         self.custody.remove(delivery);
+        self.use_holds_during = None;
         *counter(&mut self.counters.custody) += 1;
         (receiver.record_id.key, Undo::LeftCustody { delivery, index, counter })
     }

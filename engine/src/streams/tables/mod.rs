@@ -26,6 +26,7 @@ pub use snapshot::Snapshot;
 pub use state::StateDigest;
 #[cfg(test)]
 pub use sweep::SWEPT_AT_A_TIME;
+pub(super) use sweep::Sweep;
 
 use super::StreamsConfig;
 use super::custody::{CustodyIndex, HeldDelivery};
@@ -37,8 +38,10 @@ use super::slots::{Charges, SpentIndex, SpentTimes};
 use super::window::Window;
 use crate::bugs::Bug;
 use crate::commit::Staging;
+use crate::host::Host;
 use crate::host::observe::{BatchNumber, RecordName};
 use crate::reserve::Counter;
+use crate::retention::ClockHistory;
 use crate::store::Watermark;
 use crate::store::name::record_name;
 use crate::streams::events::Decision;
@@ -48,6 +51,7 @@ use rustc_hash::FxBuildHasher;
 use state::Undo;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// Identifies a record to group commit.
@@ -67,6 +71,7 @@ impl Hash for RecordKey {
 
 /// A record's key, and its storage key: the table and stream as text. Both are cached because a stream is
 /// written repeatedly.
+#[derive(Clone)]
 pub(super) struct RecordId {
     key: RecordKey,
     storage_key: Arc<str>,
@@ -89,6 +94,7 @@ struct SenderStream {
 }
 
 /// An entry of the receiver table.
+#[derive(Clone)]
 pub(super) struct ReceiverStream {
     record_id: RecordId,
     window: Window,
@@ -132,8 +138,11 @@ pub(super) struct Tables {
     spent_times: SpentTimes,
     /// Covers the transactions of every retired stream.
     watermark: Watermark,
+    clock: ClockHistory,
     /// The custody entries of all receiver streams together.
     custody: CustodyIndex,
+    /// Whether custody was full before the current transition.
+    pub(super) was_stalled: bool,
     /// `None` if there is no quota.
     quota: Option<OriginQuota>,
     pub(super) unreported_eviction: Option<QuotaEviction>,
@@ -143,15 +152,17 @@ pub(super) struct Tables {
     /// older streams, and no failed batch can make the table smaller.
     newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
-    /// Receiver streams added or removed since the last [`TableUse`] report. It starts at 1, so that the
-    /// restored state is reported.
-    unreported_stream_changes: u64,
-    /// The number of custody entries at the last report.
-    reported_custody_len: usize,
+    reported_use: Option<TableUse>,
+    /// The readings of the clock at which `reported_use` holds. `None` once the tables have changed.
+    use_holds_during: Option<RangeInclusive<WallMs>>,
 }
 
 impl Tables {
-    pub(super) fn new(config: StreamsConfig) -> Self {
+    pub(super) fn new(config: StreamsConfig, host: &Host) -> Self {
+        // The retention would hide these injected bugs.
+        let bugs = [Bug::RetiredAtOnce, Bug::RetiredTooEarly];
+        let retention_ms =
+            if bugs.into_iter().any(|bug| config.bugs.has(bug)) { 0 } else { config.retention_ms };
         Self {
             config,
             senders: StreamMap::default(),
@@ -160,15 +171,28 @@ impl Tables {
             spent_index: SpentIndex::default(),
             spent_times: SpentTimes::default(),
             watermark: Watermark::default(),
+            clock: ClockHistory::new(retention_ms, host),
             custody: CustodyIndex::default(),
+            was_stalled: false,
             quota: config.quota.as_ref().map(OriginQuota::new),
             unreported_eviction: None,
             unrestorable: BTreeMap::new(),
             newest_streams: [None; 2],
             counters: Counters::default(),
-            unreported_stream_changes: 1,
-            reported_custody_len: 0,
+            reported_use: None,
+            use_holds_during: None,
         }
+    }
+
+    /// Begins a transition of the receiver table, and returns its reading of the wall clock.
+    pub(super) fn read_clock(&mut self, host: &Host) -> WallMs {
+        self.was_stalled = self.is_stalled();
+        self.clock.read(host)
+    }
+
+    /// The latest result of [`Self::read_clock`].
+    pub(super) const fn now(&self) -> WallMs {
+        self.clock.now()
     }
 
     /// Refuses a stream whose record is bad: counts the refusal, and returns it with the record's name.
@@ -207,6 +231,12 @@ impl Tables {
         self.stream_count(table) + self.unrestorable.len() < self.config.capacity
     }
 
+    /// Whether the receiver table has room for `stream`, which may take the place of its own spent entry.
+    fn has_room_for(&self, stream: &StreamKey) -> bool {
+        let others = self.receivers.len() - usize::from(self.receivers.contains_key(stream));
+        others + self.unrestorable.len() < self.config.capacity
+    }
+
     /// Makes the result wait until the table's size is durable. The refusal of a new stream needs this,
     /// because a failed batch could remove the streams that filled the table.
     fn depend_on_stream_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
@@ -228,9 +258,9 @@ impl Tables {
         let stream = receiver.record_id.key.stream;
         let introducer = receiver.introducer;
         receiver.indexed_time = receiver.spent;
-        self.unreported_stream_changes += 1;
+        self.use_holds_during = None;
         self.charges.add(introducer);
-        self.spent_index.insert(introducer, receiver.spent, stream);
+        self.spent_index.insert(receiver.spent, stream);
         self.spent_times.insert(introducer, receiver.spent);
         receiver.custody.iter().for_each(|entry| self.custody.insert(HeldDelivery { stream, entry: *entry }));
         let replaced = self.receivers.insert(stream, receiver);
@@ -240,9 +270,9 @@ impl Tables {
     /// The inverse of [`Self::insert_receiver`].
     fn remove_receiver(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
         let receiver = self.receivers.swap_remove(stream)?;
-        self.unreported_stream_changes += 1;
+        self.use_holds_during = None;
         self.charges.remove(receiver.introducer);
-        self.spent_index.remove(receiver.introducer, receiver.indexed_time, *stream);
+        self.spent_index.remove(receiver.indexed_time, *stream);
         self.spent_times.remove(receiver.introducer, receiver.spent);
         for entry in &receiver.custody {
             self.custody.remove(HeldDelivery { stream: *stream, entry: *entry });

@@ -42,6 +42,8 @@ pub enum Undo {
     LeftCustody { delivery: HeldDelivery, index: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
+    /// A spent stream gave way to one that continues its window.
+    Renewed(Box<ReceiverStream>),
     /// An origin's quota was checked. Even a check that refuses the message can change the token buckets,
     /// because it first refills them for the time that has passed.
     Quota(QuotaUndo),
@@ -98,8 +100,9 @@ impl State for Tables {
     fn give_up_expired(&mut self, host: &Host, pending: &[&Undo]) -> Expired {
         let mut expired = self.spent_records(host.wall_now());
         for undo in pending {
-            if let Undo::Retired(receiver) = undo {
+            if let Undo::Retired(receiver) | Undo::Renewed(receiver) = undo {
                 expired.names.push(receiver.record_id.key.name);
+                expired.watermark.raise(self.watermark_of(receiver));
             }
         }
         expired
@@ -126,6 +129,7 @@ impl State for Tables {
 
     fn undo(&mut self, undo: Undo) {
         const IN_ORDER: &str = "effects are undone in reverse order";
+        self.use_holds_during = None;
         match undo {
             Undo::Created { key, newest_before } => {
                 let was_there = match key.table {
@@ -148,7 +152,7 @@ impl State for Tables {
                 // which is updated lazily and so may be earlier than the spent time. It must never be later,
                 // or retirement would overlook a spent stream.
                 if receiver.indexed_time > spent {
-                    self.spent_index.move_stream(receiver.introducer, receiver.indexed_time, spent, stream);
+                    self.spent_index.move_stream(receiver.indexed_time, spent, stream);
                     receiver.indexed_time = spent;
                 }
             }
@@ -170,6 +174,7 @@ impl State for Tables {
                 self.counters.retired -= 1;
                 self.insert_receiver(receiver);
             }
+            Undo::Renewed(receiver) => self.insert_receiver(receiver),
             Undo::Quota(undo) => {
                 self.quota.as_mut().expect("a quota undo implies a quota").undo(undo);
             }
@@ -195,7 +200,7 @@ impl State for Tables {
         for (stream, receiver) in &self.receivers {
             digest.add(&receiver.encode_value());
             charges.add(receiver.introducer);
-            spent_index.insert(receiver.introducer, receiver.indexed_time, *stream);
+            spent_index.insert(receiver.indexed_time, *stream);
             for entry in &receiver.custody {
                 custody.insert(HeldDelivery { stream: *stream, entry: *entry });
             }

@@ -1,31 +1,84 @@
 //! Retires spent streams before each admission.
 //!
-//! A sweep retires at most [`SWEPT_AT_A_TIME`] spent streams: first the arriving transaction's own stream,
-//! then those of its introducer, then the earliest of all. They are removed in the admission's batch, and
-//! restored with their charges if it fails. The watermark stays raised, because it refuses only what was spent.
+//! A spent stream stays for its [retention](crate::retention), unless the admission needs its room. A sweep retires
+//! at most [`SWEPT_AT_A_TIME`] streams. They are removed in the admission's batch, and restored with their charges if
+//! it fails. The watermark stays raised, because it refuses only what was spent.
 
 use super::state::Undo;
 use super::{ArrivingTransaction, ReceiverStream, Tables};
 use crate::bugs::Bug;
 use crate::commit::Staging;
 use crate::store::{Expired, Watermark};
+use crate::streams::Storage;
+use crate::streams::custody::HeldDelivery;
 use crate::streams::events::EngineEvent;
 use crate::streams::key::StreamKey;
+use crate::streams::record::{CUSTODY_ENTRY_MAX_BYTES, RECEIVER_FILE_MAX_BYTES, SENDER_FILE_MAX_BYTES};
 use crate::units::WallMs;
 
 /// The maximum number of streams that one admission retires.
 pub const SWEPT_AT_A_TIME: usize = 64;
 
+/// What a sweep has removed.
+pub struct Sweep {
+    pub expired: Vec<HeldDelivery>,
+    /// The events to report.
+    pub retired: Vec<EngineEvent>,
+}
+
 impl Tables {
-    /// Retires streams that are spent at `arriving.now`, and returns the events to report.
-    pub fn sweep(
+    /// Removes the spent mail and streams whose retention has ended, or whose room the admission needs.
+    pub fn sweep(&mut self, arriving: &ArrivingTransaction<'_>, staging: &mut Staging<'_, Self>) -> Sweep {
+        let ArrivingTransaction { stream, sequence, spent, now, .. } = *arriving;
+        let may_enter = now <= spent && arriving.treatment.link_local.is_none();
+        let needs_room = may_enter && (!self.has_room_for(stream) || self.is_budget_tight());
+        let forget_before = if needs_room { now } else { self.forget_before() };
+        // The transaction is not spent, so it is none of those in a spent window. Its sender has reused the sequence.
+        let is_window_in_the_way = may_enter
+            && self.receivers.get(stream).is_some_and(|receiver| self.is_spent(receiver, now))
+            && !self.fits_window(stream, sequence);
+        let own_forget_before = if is_window_in_the_way { now } else { forget_before };
+        // A stream's mail must leave before it.
+        let needs_custody = may_enter && self.needs_room_in_custody(arriving);
+        let expired = self.expire_custody(if needs_custody { now } else { own_forget_before }, staging);
+        Sweep { expired, retired: self.retire(arriving, own_forget_before, forget_before, staging) }
+    }
+
+    /// What was spent before this time has been kept for its retention.
+    pub fn forget_before(&self) -> WallMs {
+        self.clock.forget_before()
+    }
+
+    /// Whether one more admission could exceed the store's budget, if every record had its greatest length.
+    pub fn is_budget_tight(&self) -> bool {
+        let Storage::Authoritative { capacity_bytes } = self.config.storage else { return true };
+        let most_bytes = (self.receivers.len() + self.unrestorable.len() + 1) * RECEIVER_FILE_MAX_BYTES
+            + self.senders.len() * SENDER_FILE_MAX_BYTES
+            + (self.custody.len() + 1) * CUSTODY_ENTRY_MAX_BYTES;
+        most_bytes as u64 > capacity_bytes
+    }
+
+    pub(super) fn is_spent(&self, receiver: &ReceiverStream, now: WallMs) -> bool {
+        now > receiver.spent && !self.config.bugs.has(Bug::NeverRetired)
+    }
+
+    /// Retires the arriving transaction's stream if it is spent at `own_forget_before`, and others that are spent at
+    /// `forget_before`.
+    fn retire(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
+        own_forget_before: WallMs,
+        forget_before: WallMs,
         staging: &mut Staging<'_, Self>,
     ) -> Vec<EngineEvent> {
+        let mut own_stream = self
+            .receivers
+            .get(arriving.stream)
+            .is_some_and(|own| self.is_spent(own, own_forget_before))
+            .then_some(*arriving.stream);
         let mut retired = Vec::new();
         while retired.len() < SWEPT_AT_A_TIME
-            && let Some(stream) = self.next_spent(arriving)
+            && let Some(stream) = own_stream.take().or_else(|| self.first_spent(forget_before))
         {
             let receiver = self.remove_receiver(&stream).expect("a spent stream is in the table");
             self.counters.retired += 1;
@@ -60,7 +113,7 @@ impl Tables {
     }
 
     /// The lowest watermark that covers the transactions of a stream.
-    fn watermark_of(&self, receiver: &ReceiverStream) -> Watermark {
+    pub(super) fn watermark_of(&self, receiver: &ReceiverStream) -> Watermark {
         let spent = receiver.spent.plus_ms(1);
         if receiver.record_id.key.stream.origin == self.config.account {
             Watermark { own_spent: spent, ..Watermark::default() }
@@ -82,26 +135,17 @@ impl Tables {
         spent < self.watermark.own_spent && !is_new
     }
 
-    /// The next stream to retire. Those that could make this admission fail come first, because a sweep is
-    /// limited.
-    fn next_spent(&mut self, arriving: &ArrivingTransaction<'_>) -> Option<StreamKey> {
+    /// The stream that was spent first, if it is spent at `now`.
+    fn first_spent(&mut self, now: WallMs) -> Option<StreamKey> {
         if self.config.bugs.has(Bug::NeverRetired) {
             return None;
         }
-        let ArrivingTransaction { stream, introducer, now, .. } = *arriving;
-        if self.receivers.get(stream).is_some_and(|receiver| now > receiver.spent) {
-            return Some(*stream);
-        }
-        // The index may list a stream under an earlier time than its actual one. `first_spent` therefore
-        // calls `reindex` to get the actual time, and lists the stream under that time.
-        let receivers = &mut self.receivers;
-        let mut reindex = |stream: &StreamKey| {
-            let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
+        // The index may list a stream under an earlier time than its actual one. It therefore asks for the actual
+        // time, and lists the stream under that.
+        self.spent_index.first_spent(now, |stream| {
+            let receiver = self.receivers.get_mut(stream).expect("an indexed stream is in the table");
             receiver.indexed_time = receiver.spent;
             receiver.spent
-        };
-        let index = &mut self.spent_index;
-        let from_same_introducer = index.first_spent(Some(introducer), now, &mut reindex);
-        from_same_introducer.or_else(|| index.first_spent(None, now, &mut reindex))
+        })
     }
 }

@@ -61,6 +61,7 @@ pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
         schedule_seed: seed ^ 0x9e37,
         crypto: Crypto::Ed25519,
         config: Entry::of(&Config {
+            retention_ms: 0,
             network_id: 1,
             stream_capacity: 16_384,
             store_budget_bytes: 40 << 20,

@@ -40,6 +40,9 @@ const CRASH_FIRST_PER_MILLE: u64 = 800;
 /// The share of the scripts whose senders come back after the receiver has forgotten them.
 const PAUSE_PER_MILLE: u64 = 120;
 
+/// The share of the scripts in which several clocks are wrong together.
+const WRONG_TOGETHER_PER_MILLE: u64 = 60;
+
 /// From a burst to a trickle that any quota allows, each with its weight. A burst is over before most faults begin.
 const INTERVALS_US: [(u64, u32); 6] =
     [(100, 1), (2_000, 1), (20_000, 2), (50_000, 2), (150_000, 2), (400_000, 2)];
@@ -109,6 +112,10 @@ impl RandomScript {
         let entries = if is_calm { dice.between(1, 3) } else { dice.between(3, MAX_ENTRIES) };
         for _ in 0..entries {
             scenario = self.add_entry(dice.weighted(&kinds), &mut work, dice).unwrap_or(scenario);
+        }
+        let clock_dice = &mut Dice::new(seed, "clocks of a random script", 0);
+        if clock_dice.per_mille(WRONG_TOGETHER_PER_MILLE) {
+            scenario = self.add_common_clock_error(clock_dice).unwrap_or(scenario);
         }
         // Settings come last, because the work of a rate of faults depends on the length of the script.
         if !is_calm && dice.per_mille(700) {
@@ -231,6 +238,40 @@ impl RandomScript {
             self.settings.push(setting("guard.journal_spare_bytes", dice.below(8_192)));
         }
         self.add_senders(crowd, if dice.per_mille(300) { "2h" } else { "150ms" });
+    }
+
+    /// Makes the clocks of the receiver and of its senders wrong together, for minutes or for hours. Messages arrive
+    /// during the error, and for hours after it.
+    fn add_common_clock_error(&mut self, dice: &mut Dice) -> Option<Scenario> {
+        const MINUTE_US: u64 = 60_000_000;
+        let nodes = if dice.per_mille(500) { vec![VICTIM, PEER] } else { Vec::from_iter(0..NODES) };
+        let by_minutes: i64 = *dice.pick(&[-1_440, -10, 10, 180, 1_440, 11_520])?;
+        let lasts_us = dice.pick(&[1, 11, 29, 90, 300])? * MINUTE_US;
+        let from_us = dice.pick(&[1, 90])? * MINUTE_US;
+        let until_us = from_us + lasts_us;
+        let step = |at_us, minutes| {
+            format!("do = 'clock-step', at_us = {at_us}, node = {nodes:?}, by_ms = {}", minutes * 60_000)
+        };
+        let send = |from, at_us, count, every_us| {
+            format!(
+                "do = 'send', at_us = {at_us}, node = {from}, to = {VICTIM}, count = {count}, every_us = {every_us}"
+            )
+        };
+        let earlier = self.entries.len();
+        // A node that is rarely called reads its clock too rarely to forget anything.
+        let count = *dice.pick(&[2, 16])?;
+        self.entries.extend([
+            step(from_us, by_minutes),
+            send(PEER, from_us + START_US, dice.between(1, 3), lasts_us / 4),
+            send(SECOND_PEER, from_us + START_US, count, lasts_us / count),
+            step(until_us, -by_minutes),
+            send(SECOND_PEER, until_us + MINUTE_US, 5, 30 * MINUTE_US),
+        ]);
+        let scenario = self.read().ok();
+        if scenario.is_none() {
+            self.entries.truncate(earlier);
+        }
+        scenario
     }
 
     /// Returns the scenario with the new settings, unless they contradict each other.

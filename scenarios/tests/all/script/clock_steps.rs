@@ -1,6 +1,7 @@
 //! Replays that arrive after a node has forgotten their originals, and its clock has gone back.
 
 use super::Scripted;
+use crate::common::exit;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::{RunOptions, run};
 
@@ -33,7 +34,12 @@ fn a_retired_stream_admits_no_replay_after_a_boot_with_a_clock_that_is_behind() 
             &format!("do = 'replay', at_us = '{retired_at_s}.8s', node = 1, to = 0, frame.class = 'storage'"),
         ];
         assert_acts_once(&run_script("", &entries, ""));
-        assert!(violates(&run_script("", &entries, "--bug watermark-in-memory"), "streams/at-most-once"));
+        let at_once = "config.retention_ms = 0";
+        assert_acts_once(&run_script(at_once, &entries, ""));
+        assert!(violates(
+            &run_script(at_once, &entries, "--bug watermark-in-memory"),
+            "streams/at-most-once"
+        ));
     }
 }
 
@@ -64,4 +70,52 @@ fn a_registry_handles_no_replay_of_an_expired_id_after_a_clock_step() {
         "do = 'replay', at_us = '64s', node = 1, to = 0",
     ];
     assert_acts_once(&run_script("protection = 'registry'\nregistry.valid_for_s = 60", &entries, ""));
+}
+
+/// The receiver and node 1 are ahead until `until`. Node 2 is always right, and sends from then on.
+fn ahead_together(by: &str, until: &str, during: &str) -> [String; 4] {
+    [
+        format!("do = 'clock-step', at_us = '1s', node = [0, 1], by_ms = '{by}'"),
+        format!("do = 'send', at_us = '10s', node = 1, to = 0, {during}"),
+        format!("do = 'clock-step', at_us = '{until}', node = [0, 1], by_ms = '-{by}'"),
+        "do = 'send', at_us = '3h', node = 2, to = 0, count = 20, every_us = '300s'".to_owned(),
+    ]
+}
+
+#[test]
+fn a_guard_that_removes_a_peer_with_timestamps_ahead_violates_an_invariant() {
+    let entries = ahead_together("1d", "61s", "count = 1");
+    let entries = entries.each_ref().map(String::as_str);
+    assert_acts_once(&run_script("protection = 'guard'", &entries, ""));
+    assert!(violates(
+        &run_script("protection = 'guard'", &entries, "--bug forgets-ahead"),
+        "guard/true-refusal"
+    ));
+}
+
+#[test]
+fn the_headline_names_a_node_that_a_long_error_has_put_out_of_service() {
+    let entries = ahead_together("365d", "170min", "count = 2, every_us = '90min'");
+    let mut entries = Vec::from(entries.each_ref().map(String::as_str));
+    // These messages make the guard read its wrong clock in every round.
+    entries.push("do = 'clock-step', at_us = '1s', node = 3, by_ms = '365d'");
+    entries.push("do = 'send', at_us = '20s', node = 3, to = 0, count = 25, every_us = '400s'");
+    entries.push("do = 'clock-step', at_us = '170min', node = 3, by_ms = '-365d'");
+    let text =
+        Scripted::new("protection = 'guard'", &entries).assert("run test.toml", exit::SUCCESS, "PASSED");
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(text.contains("but n0 was out of service for some senders until 36"), "{text}");
+    assert!(text.contains("days after the clock step") && !text.contains("every node recovered"), "{text}");
+}
+
+#[test]
+fn a_returning_node_loses_no_fetched_mail_to_a_direct_message() {
+    let keys = "mail = { lifetime_ms = '7d', drain_every_ms = '5s' }\nmachines.flush_us = 9000";
+    let entries = [
+        "do = 'send', at_us = '2s', node = 2, to = 1, class = 'application', count = 80, every_us = '160ms'",
+        "do = 'process-crash', at_us = '3s', node = 1, down_us = '10s'",
+    ];
+    let outcome = run_script(keys, &entries, "");
+    assert!(outcome.has_passed() && outcome.dispatched + 1 >= outcome.intended, "{}", outcome.dispatched);
+    assert!(violates(&run_script(keys, &entries, "--bug drain-waits-for-each-mail"), "streams/honest"));
 }

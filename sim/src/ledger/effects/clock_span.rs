@@ -34,6 +34,13 @@ impl ClockSpan {
         scale(ns, MILLION, MILLION - self.slow_ppm).saturating_add(self.paused_ns)
     }
 
+    /// The most by which the wall clock can gain on the monotonic clock in `ns` of true time, including the rounding of
+    /// both to milliseconds.
+    pub(crate) fn most_gained_ms(&self, ns: u64) -> u64 {
+        let monotonic_lag_ms = (self.longest_ns(ns) - ns).div_ceil(1_000_000);
+        self.ahead_ms.saturating_add(self.behind_ms).saturating_add(monotonic_lag_ms).saturating_add(2)
+    }
+
     /// The least true time that a wait of `ns` on the monotonic clock can take.
     pub fn shortest_ns(&self, ns: u64) -> u64 {
         scale(ns, MILLION, MILLION + self.fast_ppm)

@@ -14,12 +14,15 @@
 
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::spans::{Lifetime, PeriodId};
-use crate::sorted::{SharedSort, SortedMap};
-use crate::units::{MessageId, Route, SimTime};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
+use crate::units::{MessageId, NodeId, Route, SimTime};
 use rustc_hash::FxHashMap;
 
 /// The end of an outage is seen if its bounds differ by at most the recovery time, divided by this.
 pub(crate) const PRECISION_DIVISOR: u64 = 32;
+
+/// A node counts as out of service if messages for it still fail this long after their fault has ended: an hour.
+pub const LONG_OUTAGE_NS: u64 = 3_600_000_000_000;
 
 /// The messages of a route that travel as mail, or the others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -108,6 +111,8 @@ pub(crate) struct Outages {
     pub(super) probe_served_at: FxHashMap<PeriodId, SimTime>,
     /// The longest time for which messages failed without a fault.
     pub(super) longest_untraced_ns: u64,
+    /// The receivers that had a long outage.
+    pub(super) out_of_service: SortedSet<NodeId>,
     /// Whether probes look for the ends that matter.
     pub has_probes: bool,
 }
@@ -147,6 +152,9 @@ impl Outages {
             earlier.is_end_hidden |= kind_of(earlier.fault) != kind_of(fault);
         }
         open.push(outage);
+        if outage.recovering_since(causes).is_some_and(|since| causes.now >= since.plus_ns(LONG_OUTAGE_NS)) {
+            self.out_of_service.insert(flow.route.to);
+        }
         if fault.is_none() {
             self.longest_untraced_ns = self.longest_untraced_ns.max(causes.now.0 - outage.first_failed_at.0);
         }

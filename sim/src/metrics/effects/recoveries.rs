@@ -46,6 +46,7 @@ pub(super) fn report(
     if causes.plan.ending.probes_recovery {
         outcome.figures.entry(LOCKOUT).or_insert_with(|| lockout_figure(lockout_ns));
     }
+    outcome.store_out_of_service(outages.out_of_service.iter().copied());
     // A node that has left for good is no failure to recover.
     let has_left = |node: NodeId| causes.node(node).has_left;
     let mut unseen = Vec::new();
@@ -76,6 +77,8 @@ pub(super) fn report(
 /// Takes the recovery times from a run of the same plan with probes. Nothing else of that run is counted.
 pub(crate) fn adopt_recoveries(outcome: &mut Outcome, probed: &Outcome) {
     let measured = probed.measurements();
+    let seen_nodes = outcome.measurements().out_of_service;
+    outcome.store_out_of_service(seen_nodes.into_iter().chain(measured.out_of_service.iter().copied()));
     for (kind, seen) in Vec::from_iter(outcome.measurements().recoveries()) {
         let Some((_, found)) = measured.recoveries().find(|(other, _)| *other == kind) else { continue };
         let range = seen.range.zip(found.range).map(|(seen_range, range)| TimeRange {

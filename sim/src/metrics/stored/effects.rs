@@ -1,11 +1,12 @@
 //! How the costs of faults, their experiments and the ranges of times are stored: each as a table with one row.
 
-use super::{RANGE_PREFIX, RECOVERIES_PREFIX, REMOVAL_PREFIX, lower_bounds};
+use super::{OUT_OF_SERVICE, RANGE_PREFIX, RECOVERIES_PREFIX, REMOVAL_PREFIX, lower_bounds};
 use crate::figures::{Cell, Figure, Shape, Span};
 use crate::metrics::*;
 use crate::outcome::Outcome;
+use crate::units::NodeId;
 use std::array::from_fn;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
@@ -259,6 +260,15 @@ impl Outcome {
         self.set_lower_bound(recovery_name(kind), recovery.is_lower_bound);
         if let Some(range) = recovery.range {
             self.store_range(recovery_name(kind), range);
+        }
+    }
+
+    /// Replaces [`Measurements::out_of_service`].
+    pub(crate) fn store_out_of_service(&mut self, nodes: impl Iterator<Item = NodeId>) {
+        let rows = BTreeMap::from_iter(nodes.map(|node| (node.0.into(), vec![Cell::Count(1)])));
+        if !rows.is_empty() {
+            let table = Shape::Table { columns: &["runs"], rows };
+            self.figures.insert(OUT_OF_SERVICE, Figure::new("Out of service", "node", table));
         }
     }
 

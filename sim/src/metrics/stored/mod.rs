@@ -33,6 +33,7 @@ pub(crate) const RISING_GAUGES: &str = "groundhog-rising-gauges";
 pub(crate) const FAULT_SIZES: &str = "groundhog-fault-sizes";
 pub(crate) const ENDED_EARLY: &str = "groundhog-ended-early";
 pub(crate) const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
+const OUT_OF_SERVICE: &str = "groundhog-out-of-service";
 const BOTTLENECK: &str = "groundhog-bottleneck";
 const REPEATED_WINDOW: &str = "size of the lane window";
 
@@ -186,6 +187,9 @@ impl<'a> Measurements<'a> {
                 self.ineffective_items = counts.collect();
             }
             (_, Shape::Table { rows, .. }) if id.starts_with(by_node::PREFIX) => self.by_node.read(id, rows),
+            (OUT_OF_SERVICE, Shape::Table { rows, .. }) => {
+                self.out_of_service = rows.keys().map(|node| crate::units::NodeId(*node as u16)).collect();
+            }
             (UNSERVED, Shape::Table { columns, rows }) => self.unserved = Some((columns, rows)),
             ("custody-stalls", Shape::Spans(stalls)) => self.custody_stalls = Some((stalls, figure.note)),
             (_, Shape::Limit { used, .. }) => _ = self.gauges.insert(id, *used),

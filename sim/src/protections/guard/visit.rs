@@ -6,6 +6,7 @@ use super::format::{self, LEASE_KEY, canonical_key};
 use super::node::NETWORK;
 use crate::invariants::{RecordImage, View};
 use crate::ledger::effects::JournalImage;
+use crate::protections::retention::{RETENTION_MS, outlast};
 use crate::units::NodeId;
 use crate::world::liveness::{Answer, Reason, Visit, visitor_keys};
 use bytes::Bytes;
@@ -17,15 +18,23 @@ use groundhog_engine::internal::store::name::record_name;
 use groundhog_engine::units::Sequence;
 use groundhog_engine::{CommitError, RecordName, StoreError};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The records that a peer can have under the other spellings of its name.
 const ALIASES: usize = 2;
 
 pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
-    let ObservedGuard { peer, guard, .. } = &*observed;
+    let sequences = AtomicU64::new(1);
+    let send = || send(&observed, Sequence(sequences.fetch_add(1, Ordering::Relaxed)));
+    let visit = send().await;
+    if visit.has_leftovers() { outlast(&observed.peer.host(), RETENTION_MS, send).await } else { visit }
+}
+
+async fn send(observed: &ObservedGuard, sequence: Sequence) -> Visit {
+    let ObservedGuard { peer, guard, .. } = observed;
     let keys = visitor_keys();
     let account = keys.public().did();
-    let header = (Sequence(1), peer.host().wall_now());
+    let header = (sequence, peer.host().wall_now());
     let envelope = Envelope::sign(&keys, header, (1, Bytes::new()), NETWORK, peer.crypto());
     let verdict = guard.receive(&envelope, Connection { peer: account, shown: None }).await;
     peer.node.wait_until_idle().await;

@@ -59,7 +59,7 @@ impl Instrument for RegistryInstrument {
         match event.reported() {
             Some((node, RegistryEvent::Reserved { held, .. })) => metrics.set(HELD_IDS, node, *held),
             // An id has expired, or was released after a rejection.
-            Some((node, RegistryEvent::Forgotten { .. } | RegistryEvent::Handled { is_freed: true, .. })) => {
+            Some((node, RegistryEvent::Expired { .. } | RegistryEvent::Handled { is_freed: true, .. })) => {
                 metrics.update(HELD_IDS, node, |held| held.saturating_sub(1));
             }
             _ => {}
@@ -69,10 +69,10 @@ impl Instrument for RegistryInstrument {
     fn finish(&mut self, figures: &mut ByName<Figure>) {
         let measured = Measurements::read(figures.iter().map(|(id, figure)| (*id, figure)));
         let Some(used) = measured.use_of(HELD_IDS) else { return };
-        let memory_bytes = max_memory_bytes(used.most, self.signers.min(used.limit));
+        // Expired ids fill the room that the others leave.
+        let memory_bytes = max_memory_bytes(used.limit, self.signers.min(used.limit));
         let row = row_of_maxima(&["records", "memory"], &[used.most, memory_bytes]);
-        let note =
-            "At its peak. Memory is an upper bound in bytes, computed from the number of ids and signers.";
+        let note = "At its peak. Memory is an upper bound in bytes, computed from the limit on ids and the number of signers.";
         figures
             .insert(FOOTPRINT, Figure { note, ..Figure::new("Footprint of the fullest registry", "", row) });
     }

@@ -151,7 +151,12 @@ impl Program for Registry {
 
     fn longest_lifetime_ms(&self, plan: &Plan) -> Option<u64> {
         let config: Config = plan.config.read_validated();
-        Some((config.lifetime_limit_s() + 1) * 1_000 + config.authentication_ms + config.handler_ms)
+        Some(
+            (config.lifetime_limit_s() + 1) * 1_000
+                + config.authentication_ms
+                + config.handler_ms
+                + super::retention::RETENTION_MS,
+        )
     }
 
     fn excuse(&self, world: &World, retry: &FailedRetry, refusal: &str) -> Option<Reason> {

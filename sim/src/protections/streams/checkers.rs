@@ -14,7 +14,7 @@ use super::model::deliveries::DeliveryStatus;
 use super::model::prelude::Names;
 use super::model::reference_quota::DueCharge;
 use super::model::store_budget::OpenedWithBudget;
-use super::model::{DrainPass, LacksSlot, SharedModel};
+use super::model::{DrainPass, LacksSlot, LatestPass, SharedModel};
 use super::monitor::{Monitor, Now};
 use crate::cases::CHECKED;
 use crate::invariants::checker::Checkers;
@@ -107,7 +107,7 @@ impl ledger::Monitor for StreamsMonitor {
     }
 
     /// Stores a value that the world passes to the model without recording an event.
-    fn observation(&mut self, _: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
+    fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
         if let Some(budget) = value.downcast_ref::<OpenedWithBudget>() {
             self.model.budget.opened(node, budget);
         } else if let Some(charge) = value.downcast_ref::<DueCharge>() {
@@ -118,13 +118,20 @@ impl ledger::Monitor for StreamsMonitor {
             *self.model.lacks_slot.at(node) = *lacks_slot;
         } else if let Some(pass) = value.downcast_ref() {
             match pass {
-                DrainPass::Began { fetched, ahead } => {
+                &DrainPass::Began { life, inbox_len, ref fetched, ref ahead } => {
+                    let earlier_takes = self.model.custody.take_count(node);
+                    *self.model.latest_pass.at(node) =
+                        LatestPass { began: at, runs_in: Some(life), inbox_len, earlier_takes };
                     self.model.fetched_mail.at(node).clone_from(fetched);
                     self.model.mail_ahead.at(node).clone_from(ahead);
                     // This pass may admit what the previous one has left.
                     self.model.waiting_mail.at(node).clear();
                 }
-                DrainPass::Ended { waiting } => self.model.waiting_mail.at(node).clone_from(waiting),
+                DrainPass::Ended { waiting } => {
+                    self.model.latest_pass.at(node).runs_in = None;
+                    self.model.waiting_mail.at(node).clone_from(waiting);
+                }
+                DrainPass::Cancelled => self.model.latest_pass.at(node).runs_in = None,
             }
         }
     }

@@ -8,6 +8,7 @@ use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
 use crate::plan::keys::streams::CONFIG;
 use crate::plan::{Draft, is_default};
+use crate::protections::retention::RETENTION_MS;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
 use groundhog_engine::streams::slots::SlotLimits;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,9 @@ pub struct Config {
     pub transaction_lifetime_ms: u64,
     /// Maximum difference between any two clocks, in milliseconds.
     pub clock_tolerance_ms: u64,
+    /// How long spent streams and mail are kept, in milliseconds. The plans of releases up to 0.1.14 keep none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub retention_ms: u64,
     /// The rate limits of each origin, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quota: Option<Quota>,
@@ -57,6 +61,7 @@ impl Default for Config {
             delegation_lifetime_ms: 30 * DAY_MS,
             transaction_lifetime_ms: specified::DEFAULT_LIFETIME_MS,
             clock_tolerance_ms: 3_000,
+            retention_ms: RETENTION_MS,
             quota: Some(specified::QUOTA),
             slots: None,
             links: LinksPlan::default(),
@@ -115,6 +120,7 @@ pub(super) fn sample(draft: &Draft) -> Config {
         delegation_lifetime_ms: draft.roll(&CONFIG.delegation_lifetime_ms, &mut dice),
         transaction_lifetime_ms: draft.roll(&CONFIG.transaction_lifetime_ms, &mut dice),
         clock_tolerance_ms: draft.roll(&CONFIG.clock_tolerance_ms, &mut dice),
+        retention_ms: draft.roll(&CONFIG.retention_ms, &mut draft.dice(CONFIG.retention_ms.path, 0)),
         quota: sample_quota(draft),
         slots: sample_slot_limits(draft),
         links: link_features::sample_settings(draft),

@@ -92,6 +92,7 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     settings: vec![
         "lease_length",
         "custody_entries",
+        "retention_ms",
         "nodes_without_store",
         "lane_window",
         "send_buffer_bytes",

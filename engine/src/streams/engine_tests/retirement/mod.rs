@@ -6,6 +6,7 @@
 mod bugs;
 mod durability;
 mod order;
+mod retention;
 mod timing;
 mod watermark;
 

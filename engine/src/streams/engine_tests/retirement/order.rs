@@ -1,5 +1,4 @@
-//! An admission retires at most 64 streams: first its own, then those of its introducer, and then those that
-//! were spent earliest.
+//! An admission retires at most 64 streams: first its own, and then those that were spent earliest.
 
 use super::{FRANK, GRACE, SHORT_MS, after_spent, long_lived, record_of, short_lived, with_lifetime};
 use crate::streams::engine::tests::{TestNode, slot};
@@ -7,12 +6,12 @@ use crate::streams::events::EngineEvent;
 use crate::streams::tables::SWEPT_AT_A_TIME;
 
 #[tokio::test]
-async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_introducer() {
+async fn an_admission_retires_at_most_64_streams_starting_with_the_earliest() {
     let node = TestNode::start().await;
     for origin in 0..70 {
         assert_eq!(node.verdict_via(slot(1), short_lived(origin, 1)).await, "first");
     }
-    // Slot 2's ten streams are spent later than slot 1's 70, so spent time alone would retire them last.
+    // Slot 2's ten streams are spent later than slot 1's 70, so they are retired last.
     for origin in 70..80 {
         assert_eq!(node.verdict_via(slot(2), with_lifetime(origin, 1, SHORT_MS + 10)).await, "first");
     }
@@ -21,8 +20,8 @@ async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_intr
     // Discard the events so far, so that `events` below holds only those of Frank's admission.
     node.take_events();
     assert_eq!(node.verdict_via(slot(2), long_lived(FRANK, 1)).await, "first");
-    assert_eq!(node.streams_charged_to(slot(2)), 1, "slot 2 loses its ten streams and gains Frank's");
-    assert_eq!(node.streams_charged_to(slot(1)), 70 - (64 - 10), "the rest of the 64 come from slot 1");
+    assert_eq!(node.streams_charged_to(slot(2)), 10 + 1, "slot 2 keeps its ten streams and gains Frank's");
+    assert_eq!(node.streams_charged_to(slot(1)), 70 - 64);
     let events = node.take_events();
     let retired = events.iter().filter(|event| matches!(event, EngineEvent::Retired { .. })).count();
     assert_eq!(retired, 64);
@@ -31,7 +30,7 @@ async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_intr
         EngineEvent::Retired { record, .. } => *record == first_of_slot_2,
         _ => false,
     };
-    assert!(events.iter().take(10).any(retires_origin_70), "slot 2 comes first: {events:?}");
+    assert!(!events.iter().any(retires_origin_70), "{events:?}");
     assert_eq!(node.verdict_via(slot(2), long_lived(FRANK, 2)).await, "advance");
     assert_eq!(node.streams_charged_to(slot(1)), 0, "the next admission retires the rest");
     assert_eq!(node.streams.counters().retired, 80);

@@ -152,15 +152,16 @@ async fn transactions_to_itself_under_a_wrong_clock_block_no_new_ones() {
 }
 
 #[tokio::test]
-async fn deleting_the_watermark_ends_the_refusals_after_all_clocks_were_ahead() {
+async fn clearing_the_watermark_ends_the_refusals_after_all_clocks_were_ahead() {
     let while_ahead = issued_at(&signer_of(ALICE), 0, NOW.plus_ms(HOUR_MS));
     let mut node = after_admitting(&while_ahead).await;
     node.retire_at(spent(&while_ahead).plus_ms(1)).await;
     node.set_wall_clock(NOW);
     let error = node.admit(short_lived(BOB, 0)).await.unwrap_err();
-    assert!(error.to_string().contains("delete the files `forgotten.*`"), "{error}");
+    assert!(error.to_string().contains("store clear DIR watermark"), "{error}");
 
-    node.machine.delete(&store_root().join(&node.watermark_files()[0]));
+    node.machine.crash();
+    crate::store::inspect::clear_watermark(&node.machine.host(), &store_root()).await.unwrap();
     node.restart().await;
     assert_eq!(node.verdict(short_lived(BOB, 0)).await, "first");
 }

@@ -44,6 +44,8 @@ declare! {
         lease_length = 64, 1..=1_000_000;
         /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
         custody_entries = 64, 1..=4_096, needs: &[&super::MAIL.lifetime_ms];
+        /// How long a node keeps a spent stream or mail unless it needs the room, in milliseconds. A clock that is ahead for less than this causes no later refusals.
+        retention_ms = 3_600_000, 0..=86_400_000;
         /// Nodes that run without a store, and therefore refuse to send or admit anything.
         nodes_without_store = 0, COUNT;
         /// Maximum number of messages in flight on one lane. A sender also waits if the receiver has not yet handled twice this number of the lane's frames.

@@ -1,4 +1,4 @@
-//! Tells `recovery/space` which records of a guard have expired. A record has no timestamp, so this follows the
+//! Tells `recovery/space` which records of a guard have expired. A record does not show its idle time, so this follows the
 //! guard's reports, which `guard/verdict` checks.
 
 use crate::invariants::View;
@@ -121,10 +121,15 @@ impl StoreFacts for IdlePeers {
         }
     }
 
-    fn expired(&self, _: Range<SimTime>, _: &dyn View) -> SortedSet<RecordName> {
+    fn expired(&self, period: Range<SimTime>, view: &dyn View) -> SortedSet<RecordName> {
+        // After a wrong clock, the messages of an idle peer need longer to become stale.
+        let error_ms = view.clock_span(self.node, SimTime(0), period.end).most_gained_ms(period.end.0);
+        let margin_ms =
+            self.limits.max_peer_age_ms.saturating_sub(self.limits.max_age_ms + self.limits.max_skew_ms);
+        let late_ns = error_ms.saturating_sub(margin_ms).saturating_mul(1_000_000);
         let mut expired = SortedSet::new();
         for (peer, (expires_ns, records)) in &self.peers {
-            if *expires_ns <= self.due_ns && !self.pending.contains(peer) {
+            if expires_ns.saturating_add(late_ns) <= self.due_ns && !self.pending.contains(peer) {
                 expired.extend(records);
             }
         }

@@ -65,6 +65,7 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::EarlierNumberTrusted, TrueRefusal::ID),
     (Bug::WaitEndsAtRestart, ActedOnce::ID),
     (Bug::OldCounterJudgesNew, TrueRefusal::ID),
+    (Bug::ForgetsAhead, TrueRefusal::ID),
     (Bug::ForgetsUnprovenPeer, ActedOnce::ID),
     (Bug::ProvenByTime, WaitEnds::ID),
     (Bug::WaitEndsAtHorizon, Verdicts::ID),
@@ -92,7 +93,7 @@ pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     let history = SharedHistory::default();
     vec![
         judged(ActedOnce { history: history.clone() }),
-        judged(TrueRefusal { history: history.clone() }),
+        judged(TrueRefusal::new(history.clone())),
         judged(NewNumbers::default()),
         judged(DurableFirst::default()),
         judged(BlamesNobody::default()),

@@ -26,6 +26,8 @@ const FILTER_REFUSED_NEW_MESSAGE: &str = "taken-for-copy";
 #[derive(Debug, Default)]
 pub(super) struct TrueRefusal {
     pub history: SharedHistory,
+    /// For each receiver, the timestamps that were higher than all before them, each with the arrival of its message.
+    highest_stamps: SortedMap<NodeId, Vec<(u64, SimTime)>>,
 }
 
 /// What the history shows about a refusal.
@@ -43,6 +45,43 @@ impl Assessment {
 }
 
 impl TrueRefusal {
+    pub fn new(history: SharedHistory) -> Self {
+        Self { history, ..Self::default() }
+    }
+
+    fn note_stamp(&mut self, decision: &Decision) {
+        let stamps = self.highest_stamps.entry(decision.node).or_default();
+        // A failed batch can leave its records too.
+        let may_be_stored = matches!(decision.refusal, None | Some("not-durable"));
+        if may_be_stored
+            && stamps.last().is_none_or(|(highest_ms, _)| decision.signed.stamped_ms > *highest_ms)
+        {
+            stamps.push((decision.signed.stamped_ms, decision.arrived_at));
+        }
+    }
+
+    /// Whether the guard may have forgotten a message with this timestamp or a later one. It removes a peer only after
+    /// its idle time, and only if its clock then shows the peer's messages as stale. So a clock that is ahead for less
+    /// than the idle time explains nothing.
+    fn may_be_forgotten(&self, decision: &Decision, now_ms: u64, found: &Found<'_>) -> bool {
+        let Decision { node, life, signed, .. } = *decision;
+        let config = &self.history.config;
+        let clocks = found.view.clock_span(node, SimTime(0), found.at);
+        // A migration forgets messages before the idle time. Edge calls and crashes hide some acceptances.
+        if config.checks_counters(node, life) || config.unobserved_peers(node) > 0 || life > Life(0) {
+            return clocks.lost_ms > 0 || clocks.most_elapsed_ns(found.at.0) > found.at.0;
+        }
+        let stamps = self.highest_stamps.get(&node).map_or(&[][..], Vec::as_slice);
+        let first = stamps.get(stamps.partition_point(|(stamped_ms, _)| *stamped_ms < signed.stamped_ms));
+        let Some((_, arrived_at)) = first else { return false };
+        let idle_at = arrived_at
+            .plus_ns(clocks.shortest_ns(config.limits.max_peer_age_ms * 1_000_000).saturating_sub(1));
+        idle_at <= found.at && {
+            let highest_ms = now_ms + found.view.clock_span(node, idle_at, found.at).lost_ms;
+            highest_ms > signed.stamped_ms + config.limits.max_age_ms
+        }
+    }
+
     fn assess(&self, decision: &Decision, reason: RefusalKind, found: &Found<'_>) -> Assessment {
         let Decision { node, signed, arrived_ms, .. } = *decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
@@ -54,11 +93,7 @@ impl TrueRefusal {
             Own => signed.sender == Account::own(node),
             Stale => now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found),
             Future => signed.stamped_ms > now_ms + limits.max_skew_ms,
-            // With correct clocks, a message is stale before the guard may forget one with its timestamp.
-            Forgotten => {
-                let clocks = found.view.clock_span(node, SimTime(0), found.at);
-                clocks.lost_ms > 0 || clocks.most_elapsed_ns(found.at.0) > found.at.0
-            }
+            Forgotten => self.may_be_forgotten(decision, now_ms, found),
             NotDurable => decision.disk_failed || decision.may_have_met_full_batch,
             Quarantined => {
                 // Both fields identify a boot by the time at which it became ready.
@@ -115,7 +150,7 @@ impl Judge for TrueRefusal {
     const EVENT_KINDS: EventMask = History::EVENT_KINDS;
     const READS_OBSERVATIONS: bool = false;
     const COUNTS_CASES: bool = true;
-    const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a replay only if it was accepted before, and as stale only if it is too old. After a restart, a sender's floor is not above the highest sequence number that was received from it.";
+    const STATES: &'static str = "Every refusal has a true reason. For example, a message is refused as a replay only if it was accepted before, and as stale only if it is too old. After a restart, a sender's floor is not above the highest sequence number that was received from it. A clock that was ahead for less than the idle time of a peer causes no later refusal.";
 
     fn begin(&mut self, plan: &Plan) {
         self.history.begin(plan);
@@ -123,6 +158,7 @@ impl Judge for TrueRefusal {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.history.event(event, found) else { return };
+        self.note_stamp(&decision);
         let Some(reason) = decision.refusal else { return };
         let can_judge = !self.needs_reference_model(&decision);
         if !found.checked_if(can_judge) {
@@ -205,6 +241,9 @@ fn report_unjustified(decision: &Decision, reason: &str, found: &mut Found<'_>) 
         (Some(Replay), _) => "the message was never accepted".to_owned(),
         (Some(Floor), Some(highest)) => {
             format!("the highest sequence received before this boot was {highest}")
+        }
+        (Some(Forgotten), _) => {
+            "its clock was never wrong for long enough to forget such a message".to_owned()
         }
         (Some(Floor), None) => "nothing from that sender arrived before this boot".to_owned(),
         _ => "nothing that was observed justifies that reason".to_owned(),

@@ -128,7 +128,15 @@ impl Judge for WaitEnds {
         // Measure up to the arrival, because a slow disk can delay the refusal.
         let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
         let clocks = found.view.clock_span(node, quarantined_since, at);
-        if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
+        let config = &self.history.config;
+        let mut longest_ns = clocks.longest_ns(config.limits.quarantine_ns());
+        if config.checks_counters(node, decision.life) {
+            // A migration also waits for the timestamps that a wrong clock has let in.
+            let error_ms = found.view.clock_span(node, SimTime(0), at).most_gained_ms(at.0);
+            let ahead_ms = error_ms.saturating_sub(config.limits.max_age_ms);
+            longest_ns = longest_ns.saturating_add(ahead_ms.saturating_mul(1_000_000));
+        }
+        if waited_ns > longest_ns {
             let description =
                 format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
             found.violation_about(

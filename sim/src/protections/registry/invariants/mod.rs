@@ -43,6 +43,7 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::PanicKeepsId, TrueRefusal::ID),
     (Bug::CertificateWithoutReservation, TrueRefusal::ID),
     (Bug::LifetimeCheckedOnce, Valid::ID),
+    (Bug::ForgottenAtOnce, MatchesModel::ID),
 ];
 
 /// The registry's invariants, most severe first.

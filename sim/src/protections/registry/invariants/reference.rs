@@ -14,7 +14,7 @@ use crate::invariants::InvariantKind;
 use crate::program::prelude::*;
 use crate::protections::RANDOM_CALLS;
 use crate::protections::registry::Config;
-use crate::protections::registry::calls::{Call, RegistryId};
+use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step};
 use groundhog_engine::internal::registry::events::RegistryEvent;
 use groundhog_engine::registry as engine;
 use model::RegistryModel;
@@ -34,7 +34,7 @@ pub const HANDLER_CANCELLED: &str = "registry/handler-cancelled";
 pub struct MatchesModel {
     config: Config,
     registries: SortedMap<(NodeId, RegistryId), RegistryModel>,
-    /// The ids that the engine has reported as expired (`Forgotten`) since the last `Call`. They are checked
+    /// The ids that the engine has reported as expired since the last `Call`. They are checked
     /// together with the next one.
     reported_expired: Vec<engine::MessageId>,
 }
@@ -44,7 +44,7 @@ impl Judge for MatchesModel {
     const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Every verdict, every reported expiry and the number of stored ids match a reference \
-         model. A message is authenticated only if its lifetime is valid on arrival. A submission waits for nothing but its \
+         model. An expired id is forgotten only after an hour, or for its room. A message is authenticated only if its lifetime is valid on arrival. A submission waits for nothing but its \
          own authentication and handler.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
 
@@ -58,14 +58,14 @@ impl Judge for MatchesModel {
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
             self.registries.retain(|(owner, _), _| owner != node);
-        } else if let Some((_, RegistryEvent::Forgotten { id })) = event.reported() {
+        } else if let Some((_, RegistryEvent::Expired { id })) = event.reported() {
             self.reported_expired.push(*id);
         }
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         // An extra registry's reports arrive here, because they are not recorded as events.
-        if let Some(RegistryEvent::Forgotten { id }) = value.downcast_ref() {
+        if let Some(RegistryEvent::Expired { id }) = value.downcast_ref() {
             self.reported_expired.push(*id);
         }
         let Some(call) = value.downcast_ref::<Call>() else { return };
@@ -75,6 +75,12 @@ impl Judge for MatchesModel {
             return;
         }
         let config = call.registry.extra.map_or(self.config, |extra| self.config.with_limits_of(extra));
+        if let Step::Decided(Admission { authentication: Authentication::Passed(_), .. }, _) = call.step
+            && let Some((wall, monotonic)) =
+                found.view.wall_clock(node, found.at).zip(found.view.monotonic_clock(node, found.at))
+        {
+            model.clock.note(wall, monotonic);
+        }
         match model.check(&config, call, reported_expired) {
             Ok(Some(point)) => found.reached(point),
             Ok(None) => {}

@@ -100,6 +100,8 @@ impl Config {
         check_range(&CONFIG.lease_length, options.lease_length.get())?;
         check_range(&CONFIG.custody_entries, options.custody_entries.get() as u64)?;
         check_range(&CONFIG.lane_window, options.lane_window.get())?;
+        let retention = &CONFIG.retention_ms;
+        ensure_in_range(retention.path, self.retention_ms, 0, retention.range.end().unsigned_abs())?;
         let location = "config.options.cancel_mail_per_mille";
         ensure_in_range(location, options.cancel_mail_per_mille, 0, 1_000)?;
         ensure(options.cancel_mail_per_mille == 0 || self.mail.is_some(), location, "it requires config.mail")

@@ -87,6 +87,11 @@ fn check_configuration(config: &StreamsConfig, auditor: &Auditor) {
     auditor.compare("the default slot limit", config.slots, specified::SLOTS);
     auditor.compare("the default lease length", config.lease_length, specified::LEASE_LENGTH);
     auditor.compare("the default custody", config.custody_entries, specified::CUSTODY_ENTRIES);
+    auditor.compare(
+        "the default retention",
+        config.retention_ms,
+        crate::protections::retention::RETENTION_MS,
+    );
     auditor.compare("the default lane window", config.lane_window, specified::LANE_WINDOW);
 }
 

@@ -7,7 +7,7 @@
 //! - Lack of room: the store has enough records for the table or some share of it to be full. This invariant
 //!   does not track which share each stream is charged to, so it checks only this lower bound.
 //! - Spent: the node's clock has passed the time after which no copy of the transaction can be valid.
-//! - Forgotten: it has passed that time, and was set back.
+//! - Forgotten: it has passed that time, and was set back. The node has also run for the retention, or has needed room.
 
 use super::excuses;
 use super::prelude::*;
@@ -34,6 +34,43 @@ pub struct Available {
     earliest_spent: PerNode<Option<WallMs>>,
     /// The clock at the first arrival of each transaction.
     clock_at_arrival: PagedMap<TransactionNumber, WallMs>,
+    room: NeedForRoom,
+}
+
+/// What can make a node retire a stream before the end of its retention.
+#[derive(Default)]
+struct NeedForRoom {
+    /// One more than the highest sequence that has arrived in each stream.
+    next_sequence: DenseMap<RecordNumber, u64>,
+    streams: PerNode<u64>,
+    /// Whether a transaction may have met the window of a spent stream.
+    may_have_met_spent_window: PerNode<bool>,
+}
+
+impl NeedForRoom {
+    /// `could_renew` tells whether the transaction is not spent, but an earlier one is.
+    fn arrived(&mut self, node: NodeId, sequence: u64, could_renew: bool, now: &Now<'_>) {
+        let next = self.next_sequence.at(now.record());
+        *self.streams.at(node) += u64::from(*next == 0);
+        *self.may_have_met_spent_window.at(node) |= could_renew && sequence < *next;
+        *next = sequence.saturating_add(1).max(*next);
+    }
+
+    /// Whether the node is still within its first retention, and has certainly had room for every stream.
+    fn must_have_kept_all(&mut self, node: NodeId, now: &Now<'_>) -> bool {
+        let config = &now.plan.config;
+        let running_ms = now.view.clock_span(node, SimTime(0), now.at).most_elapsed_ns(now.at.0) / 1_000_000;
+        let began_empty = now.life(node) == Life(0)
+            && now.view.watermarks(node).is_some_and(|watermarks| watermarks.loaded == Default::default());
+        let records =
+            *self.streams.at(node) + now.view.store_use(node).records + now.budget.peak_requests(node);
+        let has_room = records < u64::from(config.stream_capacity)
+            && now.budget.bytes(node).is_some()
+            && !now.budget.may_be_tight(node, records as usize, config.options.custody_entries.get())
+            && now.store(node).is_some_and(|store| !store.has_lacked_space)
+            && !*self.may_have_met_spent_window.at(node);
+        began_empty && running_ms + 1 < config.retention_ms && has_room
+    }
 }
 
 impl Available {
@@ -148,6 +185,8 @@ impl Monitor for Available {
                 self.clock_at_arrival.get_or_insert_with(now.transaction(), || *wall);
                 let earliest_spent = self.earliest_spent.at(*node).get_or_insert(spent(transaction));
                 *earliest_spent = spent(transaction).min(*earliest_spent);
+                let could_renew = *earliest_spent < *wall && *wall <= spent(transaction);
+                self.room.arrived(*node, transaction.sequence.0, could_renew, now);
                 let highest_clock = self.highest_clock.at(*node);
                 *highest_clock = (*highest_clock).max(*wall);
             }
@@ -165,6 +204,9 @@ impl Monitor for Available {
                 if !now.lifespans.is_past(*node, spent(transaction)) {
                     let detail =
                         "refused a transaction as forgotten, but its clock never passed the spent time";
+                    findings.violation(*node, format!("{node} {detail}"));
+                } else if self.room.must_have_kept_all(*node, now) {
+                    let detail = "refused a transaction as forgotten, but had room to retain every stream";
                     findings.violation(*node, format!("{node} {detail}"));
                 }
             }

@@ -63,7 +63,7 @@ invariants! {
         "A message that no node has acted on is not a duplicate, and mail that a carrier holds arrives. No copy of it is refused as \
          a replay, as a fork or as stale, dropped silently, or deleted at its carriers, unless the design allows that loss.",
         detects OneStreamForAllClasses ClassSpreadOverChannels LaneWindow64 ChunkEnvelopesAdmitted DrainPassesRefusedMail
-            TombstoneBeforeAdmission;
+            TombstoneBeforeAdmission DrainWaitsForEachMail;
     one_digest::OneDigest, Outcome, "streams/one-digest",
         "A sequence number is never used for two different transactions, even after a restart.",
         detects KeyedByDelegatee LeaseWrittenAfterExposure ResumedAtLastUsed;
@@ -83,7 +83,8 @@ invariants! {
     available::Available, Outcome, "streams/available",
         "A stream is refused as unavailable only if its record is damaged or missing. A new stream is \
          refused for lack of room only if a limit is reached. A transaction is refused as spent only if no \
-         copy of it can still be valid.";
+         copy of it can still be valid, and as forgotten only after a retention or a need for room.",
+        detects RetiredAtOnce;
     conservation::Conservation, Outcome, "streams/conservation",
         "Every message is dispatched, held as mail, or lost for exactly one known cause.";
     delivered::Delivered, Outcome, "streams/delivered",
@@ -202,9 +203,9 @@ invariants! {
         detects RelayInboxEvicts;
     tables::Tables, Mechanism, "streams/tables",
         "Every reservation, admission and take matches an exact model of the tables and of custody. A call is refused exactly when a \
-         limit is reached, streams and mail are removed only once they are spent, a failed batch leaves no trace, the reported usage \
-         is correct, a result names the records that it depends on, and no batch ends before its watermark is durable.",
-        detects WatermarkInMemory;
+         limit is reached, spent streams and mail are removed only after their retention or for their room, a failed batch leaves no \
+         trace, the reported usage is correct, a result names the records that it depends on, and no batch ends before its watermark is durable.",
+        detects WatermarkInMemory RetiredAtOnce;
     restore::Restore, Mechanism, "streams/restore",
         "When a store is opened, each bad record is reported once, in order of name. The reason for an invalid value is the true one.";
     // This invariant reads the engine's own reports. They stay consistent under every quota bug except

@@ -13,7 +13,7 @@
 use super::available::CAPACITY;
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::{floor_of, sum_of_shares};
-use crate::protections::streams::model::reference_slots::{ReferenceSlots, RefusedNew};
+use crate::protections::streams::model::reference_slots::{MAY_LINGER_MS, ReferenceSlots, RefusedNew};
 use crate::words::counted;
 
 /// The tolerated deviation for a refusal caused by the streams that earlier connections left in a slot.
@@ -86,6 +86,12 @@ fn check_refusal(
     if is_crowded_out { None } else { mistake }
 }
 
+/// Whether the clock has gone back so far that retained streams count again which the model has dropped.
+/// `streams/tables` still checks the shares exactly.
+fn may_count_again(node: NodeId, now: &Now<'_>) -> bool {
+    now.plan.config.retention_ms > 0 && now.view.clock_span(node, SimTime(0), now.at).lost_ms > MAY_LINGER_MS
+}
+
 impl Monitor for Slots {
     reads!(Seen { Arrived Answered });
 
@@ -96,6 +102,12 @@ impl Monitor for Slots {
         let Some(slots) = now.slots.get(*node) else { return };
         // The slot model has already read this event, and `told` is what it found.
         let mistake = match (now.told, event) {
+            (Some(SlotFinding::OnDirtySlot { .. } | SlotFinding::Refused(_)), _)
+                if may_count_again(*node, now) =>
+            {
+                findings.skipped();
+                None
+            }
             // A new connection was not given the least used free slot.
             (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: emptier_slot }), _) => {
                 findings.checked();

@@ -24,6 +24,7 @@ pub(super) fn declare(config: &Config, metrics: &mut Metrics) {
     metrics.limit(&CONFIG.lane_window, config.options.lane_window.get());
     metrics.limit(&CONFIG.lease_length, config.options.lease_length.get());
     metrics.limit(&CONFIG.custody_entries, config.options.custody_entries.get() as u64);
+    metrics.limit(&CONFIG.retention_ms, config.retention_ms);
     let rate = config.quota.map_or(0, |quota| quota.messages_per_s);
     metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::DEFAULT.messages_per_s);
     if let Some(quota) = config.quota {

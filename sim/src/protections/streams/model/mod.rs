@@ -56,9 +56,28 @@ pub(crate) struct LacksSlot(pub bool);
 /// What a node's drain pass was given, and what it left. The world passes it to the model without an event.
 pub(crate) enum DrainPass {
     /// `fetched` has the mail that is due by the node's clock, and `ahead` the other valid mail with its hold times.
-    Began { fetched: Vec<Transaction>, ahead: Vec<(Transaction, WallMs)> },
+    Began {
+        life: Life,
+        inbox_len: usize,
+        fetched: Vec<Transaction>,
+        ahead: Vec<(Transaction, WallMs)>,
+    },
     /// `waiting` has the digests of the due mail that a later pass may deliver.
-    Ended { waiting: Vec<([u8; 32], Wait)> },
+    Ended {
+        waiting: Vec<([u8; 32], Wait)>,
+    },
+    Cancelled,
+}
+
+/// A node's latest drain pass.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct LatestPass {
+    pub began: SimTime,
+    /// The boot in which it runs, until it ends.
+    pub runs_in: Option<Life>,
+    pub inbox_len: usize,
+    /// The number of mails that the node's application had taken before it.
+    pub earlier_takes: usize,
 }
 
 /// Why a drain pass has left a mail with its carriers.
@@ -120,6 +139,7 @@ pub struct SharedModel {
     pub(super) lacks_slot: PerNode<bool>,
     /// The mail of each node's latest [`DrainPass::Began`].
     pub(super) fetched_mail: PerNode<Vec<Transaction>>,
+    pub(super) latest_pass: PerNode<LatestPass>,
     pub(super) mail_ahead: PerNode<Vec<(Transaction, WallMs)>>,
     /// The mail of each node's latest [`DrainPass::Ended`], until the next pass begins.
     pub(super) waiting_mail: PerNode<Vec<([u8; 32], Wait)>>,
@@ -161,6 +181,7 @@ impl SharedModel {
             due_charges: PerNode::default(),
             lacks_slot: PerNode::default(),
             fetched_mail: PerNode::default(),
+            latest_pass: PerNode::default(),
             mail_ahead: PerNode::default(),
             waiting_mail: PerNode::default(),
             budget: StoreBudget::default(),

@@ -199,6 +199,23 @@ impl ReferenceCustody {
         })
     }
 
+    pub(crate) fn take_count(&self, node: NodeId) -> usize {
+        self.takes.get(node).map_or(0, Vec::len)
+    }
+
+    /// The mails that this boot may have had in custody after its node's first `earlier_takes`, whatever its clock read.
+    pub(crate) fn held_since(
+        &self,
+        node: NodeId,
+        life: Life,
+        earlier_takes: usize,
+    ) -> SortedSet<TransactionNumber> {
+        let deliveries = self.nodes.get(node).into_iter().flatten();
+        let held = deliveries.filter(|(_, delivery)| delivery.may_have_entered(life, WallMs(0)));
+        let taken = self.takes.get(node).into_iter().flatten().skip(earlier_takes);
+        held.map(|(number, _)| number).chain(taken).copied().collect()
+    }
+
     /// The node's deliveries, in no particular order.
     pub(crate) fn deliveries_mut(
         &mut self,

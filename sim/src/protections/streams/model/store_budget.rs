@@ -64,9 +64,22 @@ impl StoreBudget {
         self.nodes.get(node)?.budget_bytes
     }
 
+    pub fn peak_requests(&self, node: NodeId) -> u64 {
+        self.nodes.get(node).map_or(0, |state| state.peak_requests)
+    }
+
     /// The most bytes by which one batch of the node's current incarnation can enlarge existing records.
     pub fn most_growth(&self, node: NodeId) -> u64 {
-        self.nodes.get(node).map_or(0, |state| state.peak_requests * MAX_NEW_RECORD_BYTES)
+        self.peak_requests(node) * MAX_NEW_RECORD_BYTES
+    }
+
+    /// Whether a node with this many records and mails in custody may expect to run out of its budget. It may take
+    /// each record for as long as any can be.
+    pub fn may_be_tight(&self, node: NodeId, records: usize, mails: usize) -> bool {
+        const MAX_FILE_BYTES: usize = 1_536;
+        const MAX_ENTRY_BYTES: usize = 64;
+        let most_bytes = (records + 1) * MAX_FILE_BYTES + (mails + 1) * MAX_ENTRY_BYTES;
+        self.bytes(node).is_some_and(|budget_bytes| most_bytes as u64 > budget_bytes)
     }
 
     /// Whether the largest possible batch would take the node's store past its budget.

@@ -54,6 +54,10 @@ impl Visit {
         Self { answer, expired: Vec::new() }
     }
 
+    pub fn has_leftovers(&self) -> bool {
+        self.expired.iter().any(|(count, _)| *count > 0)
+    }
+
     /// Completes a sentence that starts with the node, if the visit shows a violation.
     fn problem(&self) -> Option<String> {
         let expired = self.expired.iter().filter(|(count, _)| *count > 0);

@@ -25,6 +25,12 @@ impl Context<'_> {
         self.view.wall_clock(self.node, self.at).map_or(0, |now| now.0)
     }
 
+    /// The earliest time that the guard may believe, if it trusts the lowest reading of its clock.
+    pub fn earliest_ms(&self) -> u64 {
+        let clocks = self.view.clock_span(self.node, SimTime(0), self.at);
+        self.wall_ms().saturating_sub(clocks.most_gained_ms(self.at.0))
+    }
+
     pub fn monotonic_ns(&self) -> u64 {
         self.view.monotonic_clock(self.node, self.at).map_or(0, |now| now.0)
     }

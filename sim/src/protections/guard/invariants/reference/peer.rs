@@ -100,12 +100,17 @@ impl PeerModel {
         current_filter.is_some_and(is_match) || (is_in_older_range && older_filter.is_some_and(is_match))
     }
 
-    /// Whether a cleanup at `now_ns` removes the peer or makes it dormant.
+    /// Whether a cleanup at `now_ns` may remove the peer or make it dormant.
     pub fn is_expired(&self, now_ns: u64, limits: &GuardLimits) -> bool {
         let status = &self.status;
         let expires_ns =
             status.idle_since_ns.max(status.quarantined_until_ns) + limits.max_peer_age_ms * 1_000_000;
         now_ns >= expires_ns && !status.is_unsupported && !status.is_dormant
+    }
+
+    /// Whether all its accepted messages are stale at `now_ms`.
+    pub fn is_stale(&self, now_ms: u64, limits: &GuardLimits) -> bool {
+        self.status.stamped_before <= now_ms.saturating_sub(limits.max_age_ms)
     }
 
     fn is_filter_full(&self) -> bool {

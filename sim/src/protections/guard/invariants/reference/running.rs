@@ -9,7 +9,7 @@ use super::peer::Ruling;
 use super::refusals::{check_refusal, early_refusals, wrong_verdict};
 use super::reservations::{Reservations, Reserved};
 use super::stored::StoredRecords;
-use super::tables::{Cleanup, Tables};
+use super::tables::{Cleanup, Clocks, Tables};
 use super::{Context, Mismatch, expect_equal};
 use crate::protections::guard::calls::{Call, Step, Verdict};
 use crate::sorted::SharedSort;
@@ -43,6 +43,10 @@ fn describe_records(records: Vec<RecordName>) -> String {
     if names.is_empty() { "no record".to_owned() } else { names.join(", ") }
 }
 
+fn clocks_of(context: &Context<'_>) -> Clocks {
+    Clocks { now_ns: context.monotonic_ns(), wall_ms: context.wall_ms(), earliest_ms: context.earliest_ms() }
+}
+
 impl RunningGuard {
     /// `is_lease_unread` means that the boot failed to read the lease, so calls that send must read it again.
     pub fn new(tables: Tables, is_lease_unread: bool) -> Self {
@@ -73,10 +77,10 @@ impl RunningGuard {
             GuardEvent::Reserved { transition, first, last, lease, staged } => {
                 self.tables.transition = transition.0;
                 if !self.expired_peers.is_empty() {
-                    self.check_cleanup(context.monotonic_ns(), Cleanup::Spontaneous)?;
+                    self.check_cleanup(context, Cleanup::Spontaneous)?;
                 }
                 if staged.is_some() {
-                    self.check_no_cleanup_is_overdue(context.monotonic_ns())?;
+                    self.check_no_cleanup_is_overdue(context)?;
                 }
                 self.reservations.predict_after_lease_read(&mut self.tables, context)?;
                 let actual = Reserved { first: first.0, last: last.0, lease_end: lease.0 };
@@ -125,9 +129,9 @@ impl RunningGuard {
         }
         let now_ns = context.monotonic_ns();
         if !self.expired_peers.is_empty() {
-            self.check_cleanup(now_ns, Cleanup::Spontaneous)?;
+            self.check_cleanup(context, Cleanup::Spontaneous)?;
         }
-        self.check_no_cleanup_is_overdue(now_ns)?;
+        self.check_no_cleanup_is_overdue(context)?;
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
@@ -141,9 +145,15 @@ impl RunningGuard {
             actual == Decision::Refused { reason: "replay" }
                 && tables.peers[&name].is_false_positive(call.sequence.0)
         };
+        let quarantined = Decision::Refused { reason: "quarantined" };
+        // Between its clock and the earliest time that it may believe, the guard has the choice.
+        let believed_ms = if actual == quarantined { context.earliest_ms() } else { context.wall_ms() };
         let expected = match self.tables.expected_ruling(name, call.sequence.0, signers_counter, now_ns) {
             // The Bloom filter may wrongly refuse a late sequence.
             Ruling::Late if is_false_positive(&self.tables) => actual,
+            Ruling::Late | Ruling::Advance if self.tables.has_migrated_ahead(name, believed_ms) => {
+                quarantined
+            }
             Ruling::Late | Ruling::Advance if self.tables.may_be_forgotten(name, call.stamped.0) => {
                 Decision::Refused { reason: "forgotten" }
             }
@@ -152,7 +162,7 @@ impl RunningGuard {
             Ruling::Refuse(reason) => Decision::Refused { reason },
             Ruling::Migrate => {
                 self.tables.migrate(name, now_ns);
-                Decision::Refused { reason: "quarantined" }
+                quarantined
             }
         };
         if actual != expected {
@@ -167,18 +177,18 @@ impl RunningGuard {
         Ok(())
     }
 
-    fn check_no_cleanup_is_overdue(&mut self, now_ns: u64) -> Result<(), Mismatch> {
-        if self.tables.is_cleanup_overdue(now_ns) {
+    fn check_no_cleanup_is_overdue(&mut self, context: &Context<'_>) -> Result<(), Mismatch> {
+        if self.tables.is_cleanup_overdue(context.monotonic_ns(), || clocks_of(context)) {
             return Err("kept an idle peer for more than a minute too long (CLEANUP_MS)".to_owned());
         }
         Ok(())
     }
 
     /// Checks the peers that the engine has reported for a cleanup, and applies it to the model.
-    fn check_cleanup(&mut self, now_ns: u64, cleanup: Cleanup) -> Result<(), Mismatch> {
+    fn check_cleanup(&mut self, context: &Context<'_>, cleanup: Cleanup) -> Result<(), Mismatch> {
         let mut reported = std::mem::take(&mut self.expired_peers);
         reported.order();
-        let expected = self.tables.clean_up(now_ns, &reported, cleanup);
+        let expected = self.tables.clean_up(clocks_of(context), &reported, cleanup);
         expect_equal("expired the idle peers in", reported, expected, describe_records)
     }
 
@@ -244,7 +254,7 @@ impl RunningGuard {
             Step::Issued { call_id, result } => {
                 self.reservations.check_issued(*call_id, result, &mut self.commits)
             }
-            Step::CleanedUp => self.check_cleanup(context.monotonic_ns(), Cleanup::Requested),
+            Step::CleanedUp => self.check_cleanup(context, Cleanup::Requested),
             Step::StandingRead { .. } => Ok(()),
         }
     }

@@ -28,10 +28,19 @@ pub(super) struct Lease {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cleanup {
-    /// The application has asked for it, so it must expire every idle peer.
+    /// The application has asked for it, so it must expire every idle peer whose messages are certainly stale.
     Requested,
     /// The guard has started it, and may leave the idle peers that are not overdue.
     Spontaneous,
+}
+
+/// The node's clocks at a cleanup.
+#[derive(Clone, Copy)]
+pub(super) struct Clocks {
+    pub now_ns: u64,
+    pub wall_ms: u64,
+    /// The earliest wall time that the guard may believe.
+    pub earliest_ms: u64,
 }
 
 /// A change, with the state before it.
@@ -113,24 +122,31 @@ impl Tables {
     }
 
     /// Whether a message or a new lease must now start a cleanup. The guard may start one sooner.
-    pub fn is_cleanup_overdue(&mut self, now_ns: u64) -> bool {
+    pub fn is_cleanup_overdue(&mut self, now_ns: u64, clocks: impl FnOnce() -> Clocks) -> bool {
         if now_ns < self.next_search_ns {
             return false;
         }
         self.next_search_ns = now_ns + SEARCH_INTERVAL_NS;
         let due_ns = now_ns - MAX_CLEANUP_DELAY_NS;
-        self.peers.values().any(|peer| peer.is_expired(due_ns, &self.limits))
-            || !self.dormant_beyond_limit(due_ns, &[]).is_empty()
+        let due_ms = clocks().earliest_ms.saturating_sub(MAX_CLEANUP_DELAY_NS / 1_000_000);
+        self.peers
+            .values()
+            .any(|peer| peer.is_expired(due_ns, &self.limits) && peer.is_stale(due_ms, &self.limits))
+            || !self.dormant_beyond_limit(due_ns, due_ms, &[]).is_empty()
     }
 
     /// Expires idle peers, evicts the dormant ones beyond their limit, and returns both. An expired peer
     /// becomes dormant if it has declared a durable counter, and is removed otherwise. `reported` is the guard's
-    /// own result, sorted, which decides among equal candidates for eviction.
-    pub fn clean_up(&mut self, now_ns: u64, reported: &[RecordName], cleanup: Cleanup) -> Vec<RecordName> {
-        let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
-        let mut expired: Vec<_> = expired.map(|(name, _)| *name).collect();
-        if cleanup == Cleanup::Spontaneous {
-            expired.retain(|name| reported.binary_search(name).is_ok());
+    /// own result, sorted, which decides among equal candidates for eviction. `guard/true-refusal` checks that the
+    /// removal of an idle peer with timestamps ahead harms nobody.
+    pub fn clean_up(&mut self, clocks: Clocks, reported: &[RecordName], cleanup: Cleanup) -> Vec<RecordName> {
+        let Clocks { now_ns, wall_ms, earliest_ms } = clocks;
+        let mut expired = Vec::new();
+        for (name, peer) in self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits)) {
+            let is_required = cleanup == Cleanup::Requested && peer.is_stale(earliest_ms, &self.limits);
+            if is_required || reported.binary_search(name).is_ok() {
+                expired.push(*name);
+            }
         }
         for &name in &expired {
             let status = self.forget(name, now_ns);
@@ -146,7 +162,7 @@ impl Tables {
             |reports: &&[RecordName]| reports.len() > usize::from(expired.binary_search(&reports[0]).is_ok());
         let evicted =
             Vec::from_iter(reported.chunk_by(|a, b| a == b).filter(is_evicted).map(|reports| reports[0]));
-        for name in self.dormant_beyond_limit(now_ns, &evicted) {
+        for name in self.dormant_beyond_limit(now_ns, wall_ms, &evicted) {
             // This journals the peer, so that a rollback can bring it back.
             self.forget(name, now_ns);
             self.peers.remove(&name);
@@ -166,15 +182,16 @@ impl Tables {
     }
 
     /// The dormant peers to evict. Those that are not `Durable` go first, and within each group those that
-    /// have been idle longest. Quarantined peers stay. Of equal ones, the `preferred` go first.
-    fn dormant_beyond_limit(&self, now_ns: u64, preferred: &[RecordName]) -> Vec<RecordName> {
+    /// have been idle longest. Quarantined peers stay, and so do those with timestamps after `wall_ms`. Of equal ones, the `preferred` go first.
+    fn dormant_beyond_limit(&self, now_ns: u64, wall_ms: u64, preferred: &[RecordName]) -> Vec<RecordName> {
         let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
         if excess == 0 {
             return Vec::new();
         }
         let mut candidates = Vec::new();
         for (name, PeerModel { status, .. }) in &self.peers {
-            if status.is_dormant && now_ns >= status.quarantined_until_ns {
+            if status.is_dormant && now_ns >= status.quarantined_until_ns && status.stamped_before <= wall_ms
+            {
                 let is_durable = status.regime == Regime::Durable;
                 candidates.push((
                     is_durable,
@@ -237,6 +254,12 @@ impl Tables {
         let status = self.mark_dirty(name);
         status.regime = Regime::Migrates;
         status.quarantined_until_ns = now_ns + quarantine_ns;
+    }
+
+    /// Whether the peer's migration has discarded messages with timestamps after `now_ms`, which prolong its quarantine.
+    pub fn has_migrated_ahead(&self, name: RecordName, now_ms: u64) -> bool {
+        let status = self.peers.get(&name).map(|peer| &peer.status);
+        status.is_some_and(|status| status.regime == Regime::Migrates && status.stamped_before > now_ms)
     }
 
     /// Whether the watermark covers a message that is otherwise acceptable. Such a message shows that a migrating
@@ -369,12 +392,14 @@ mod tests {
             let peers = SortedMap::from([removed, left].map(|name| (name, PeerModel::default())));
             Tables::new(limits, peers, None, 0)
         };
-        assert_eq!(tables().clean_up(idle_ns, &[removed], Cleanup::Requested), [removed, left]);
-        assert!(tables().clean_up(idle_ns - 1, &[removed], Cleanup::Spontaneous).is_empty());
+        let at = |now_ns| Clocks { now_ns, wall_ms: 0, earliest_ms: 0 };
+        assert_eq!(tables().clean_up(at(idle_ns), &[removed], Cleanup::Requested), [removed, left]);
+        assert!(tables().clean_up(at(idle_ns - 1), &[removed], Cleanup::Spontaneous).is_empty());
         for (late_ns, is_overdue) in [(MAX_CLEANUP_DELAY_NS - 1, false), (MAX_CLEANUP_DELAY_NS, true)] {
             let mut tables = tables();
-            assert_eq!(tables.clean_up(idle_ns + late_ns, &[removed], Cleanup::Spontaneous), [removed]);
-            assert_eq!(tables.is_cleanup_overdue(idle_ns + late_ns), is_overdue);
+            let clocks = at(idle_ns + late_ns);
+            assert_eq!(tables.clean_up(clocks, &[removed], Cleanup::Spontaneous), [removed]);
+            assert_eq!(tables.is_cleanup_overdue(clocks.now_ns, || clocks), is_overdue);
         }
     }
 }

@@ -7,9 +7,11 @@ use super::{
 };
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
+use crate::protections::retention::{ClockReadings, RETENTION_MS};
 use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::words::plain;
 use groundhog_engine::registry::{Certificate, Message, MessageId, NotReserved, Rejection};
+use groundhog_engine::units::{MonotonicNs, WallMs};
 use rustc_hash::FxHashSet;
 
 /// `Ok` with the coverage point that a call reached, if any, or `Err` with how it differs from the model.
@@ -25,8 +27,8 @@ struct NewestCertificate {
 }
 
 /// The expected state of one registry.
-#[derive(Default)]
 pub struct RegistryModel {
+    pub(super) clock: ClockReadings,
     /// The ids that count against the limit, each after its expiry in seconds. Messages with the same id have
     /// the same expiry, so an id appears once.
     reserved: SortedSet<(u32, MessageId)>,
@@ -35,9 +37,11 @@ pub struct RegistryModel {
     /// Ids that expired while their handlers were running. They no longer count against the limit, but are
     /// still refused until the handler ends.
     overdue: FxHashSet<MessageId>,
-    /// The ids that the current call has removed as expired. `check` compares and clears them.
+    /// The other expired ids that are not forgotten yet.
+    retained: SortedSet<(u32, MessageId)>,
+    /// The ids that have expired in the current call. `check` compares and clears them.
     expired: Vec<MessageId>,
-    /// The latest expiry of a removed id.
+    /// The latest expiry of a forgotten id.
     watermark_s: Option<u32>,
     /// The newest certificate of each remembered signer, by its key.
     newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
@@ -45,6 +49,23 @@ pub struct RegistryModel {
     latest_signer: [u8; 32],
     /// The caller sets this at the first difference, after which the model no longer describes the registry.
     pub has_diverged: bool,
+}
+
+impl Default for RegistryModel {
+    fn default() -> Self {
+        Self {
+            clock: ClockReadings::new(RETENTION_MS, MonotonicNs(0)),
+            reserved: SortedSet::new(),
+            running: FxHashSet::default(),
+            overdue: FxHashSet::default(),
+            retained: SortedSet::new(),
+            expired: Vec::new(),
+            watermark_s: None,
+            newest_certificates: SortedMap::new(),
+            latest_signer: [0; 32],
+            has_diverged: false,
+        }
+    }
 }
 
 impl RegistryModel {
@@ -72,7 +93,8 @@ impl RegistryModel {
             }
         };
         self.check_eviction(config, last_evicted_signer)?;
-        let expected_ids = self.reserved.len() + self.overdue.len();
+        self.forget(config, stored_ids);
+        let expected_ids = self.stored_ids();
         if stored_ids != expected_ids {
             return Err(format!(
                 "has an id table of size {stored_ids} after message {id}; the model expects {expected_ids}"
@@ -91,7 +113,25 @@ impl RegistryModel {
         Ok(coverage_point)
     }
 
-    /// A registry must remove expired ids before it reserves one, and may remove them at any other step.
+    fn stored_ids(&self) -> usize {
+        self.reserved.len() + self.overdue.len() + self.retained.len()
+    }
+
+    /// Forgets the earliest expired ids that have no room. Then follows the engine down to `stored_ids`, as far as the
+    /// retention allows.
+    fn forget(&mut self, config: &Config, stored_ids: usize) {
+        while let Some(&(expiry_s, _)) = self.retained.first() {
+            let needs_room = self.reserved.len() + self.retained.len() > config.entry_limit();
+            let last_valid = WallMs(u64::from(expiry_s) * 1_000 + 999);
+            if !(needs_room || (self.stored_ids() > stored_ids && self.clock.is_retention_over(last_valid))) {
+                return;
+            }
+            self.retained.pop_first();
+            self.watermark_s = self.watermark_s.max(Some(expiry_s));
+        }
+    }
+
+    /// A registry must expire ids before it reserves one, and may expire them at any other step.
     fn follow_removals(&mut self, step: &Step, reported: &[MessageId]) {
         let (Step::Decided(Admission { decided_s: now_s, .. }, _) | Step::Ended { ended_s: now_s, .. }) =
             step;
@@ -116,10 +156,14 @@ impl RegistryModel {
         let Message { id, expires_at_s } = message;
         self.running.remove(&id);
         let is_rejected = matches!(handler, Some(Err(_)));
-        if is_rejected && registry.releases_rejected {
+        let is_released = is_rejected && registry.releases_rejected;
+        if is_released {
             self.reserved.remove(&(expires_at_s, id));
         }
         if self.overdue.remove(&id) {
+            if !is_released {
+                self.retained.insert((expires_at_s, id));
+            }
             return Ok(Some(HANDLER_OUTLIVED_ID));
         }
         Ok(returned.is_none().then_some(HANDLER_CANCELLED))
@@ -185,7 +229,8 @@ impl RegistryModel {
         if let Some(forgotten_s) = self.watermark_s.filter(|forgotten_s| expires_at_s <= *forgotten_s) {
             return Err(NotReserved::Forgotten { expires_at_s, forgotten_s });
         }
-        if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
+        let entry = (expires_at_s, id);
+        if self.reserved.contains(&entry) || self.retained.contains(&entry) || self.overdue.contains(&id) {
             return Err(NotReserved::AlreadyReceived { id });
         }
         if let Some(certificate) = certificate
@@ -201,12 +246,12 @@ impl RegistryModel {
             self.check_certificate(certificate)?;
             self.remember_certificate(certificate, expires_at_s);
         }
-        self.reserved.insert((expires_at_s, id));
+        self.reserved.insert(entry);
         self.running.insert(id);
         Ok(())
     }
 
-    /// Removes the selected ids whose last valid second is before `now_s`. Those with a running handler become
+    /// Expires the selected ids whose last valid second is before `now_s`. Those with a running handler become
     /// overdue.
     fn remove_expired(&mut self, now_s: u64, is_selected: &dyn Fn(&MessageId) -> bool) {
         let now_s = u32::try_from(now_s).unwrap_or(u32::MAX);
@@ -214,9 +259,10 @@ impl RegistryModel {
         for (expiry_s, id) in Vec::from_iter(expired.filter(|(_, id)| is_selected(id))) {
             self.reserved.remove(&(expiry_s, id));
             self.expired.push(id);
-            self.watermark_s = self.watermark_s.max(Some(expiry_s));
             if self.running.remove(&id) {
                 self.overdue.insert(id);
+            } else {
+                self.retained.insert((expiry_s, id));
             }
         }
     }

@@ -64,7 +64,7 @@ impl Claim {
         Self {
             purpose: Purpose::ForkEvidence,
             tag: "groundhog:fork-evidence",
-            body: sha256(&[&evidence.accepted, &evidence.incoming_digest()]),
+            body: sha256(&[&evidence.accepted, &evidence.incoming_hash()]),
             numbers: [evidence.incoming.sequence, evidence.witnessed],
         }
     }

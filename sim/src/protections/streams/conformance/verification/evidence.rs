@@ -19,7 +19,7 @@ impl Oracle {
         let decoded = WireEvidence::decode(&bytes);
         auditor.require(decoded.is_some(), "fork evidence cannot be decoded");
         let Some(wire) = decoded else { return };
-        auditor.compare("the incoming digest in fork evidence", &wire.incoming_digest(), incoming.digest());
+        auditor.compare("the incoming digest in fork evidence", &wire.incoming.digest(), incoming.digest());
         auditor.compare("the accepted digest in fork evidence", &wire.accepted, evidence.accepted());
         auditor.compare("the time in fork evidence", wire.witnessed, incoming.at().0);
         self.check_witness(&wire, auditor);
@@ -48,7 +48,7 @@ impl Oracle {
         let alterations: [fn(&mut WireEvidence); 6] = [
             |_| {},
             |evidence| evidence.accepted[31] ^= 1,
-            |evidence| evidence.accepted = evidence.incoming_digest(),
+            |evidence| evidence.accepted = evidence.incoming.digest(),
             |evidence| evidence.witnessed ^= 1,
             |evidence| evidence.incoming.id[15] ^= 1,
             |evidence| evidence.witness.delegation.expires.0 ^= 1,
@@ -69,7 +69,7 @@ impl Oracle {
             && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), at_ms).is_empty()
             && self.seal_defects(witness, &Claim::of_witness(evidence), at_ms).is_empty()
             && self.delegator(&witness.delegation) == Some(incoming.destination)
-            && evidence.accepted != evidence.incoming_digest()
+            && ![incoming.digest(), evidence.incoming_hash()].contains(&evidence.accepted)
     }
 
     /// Compares the engine's verification of evidence with the specification's.
@@ -78,7 +78,7 @@ impl Oracle {
         // Valid evidence proves a fork: an origin, a sequence, and the accepted and the incoming digest.
         let expected = self.is_valid_evidence(evidence).then(|| {
             let origin = self.delegator(&incoming.seal.delegation);
-            (origin, incoming.sequence, evidence.accepted, evidence.incoming_digest())
+            (origin, incoming.sequence, evidence.accepted, evidence.incoming.digest())
         });
         let decoded = ForkEvidence::decode(&Bytes::from(evidence.encode())).ok();
         let fork = decoded.and_then(|decoded| {

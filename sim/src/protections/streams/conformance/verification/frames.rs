@@ -54,7 +54,7 @@ impl Oracle {
         } else if transaction.kind() == CHUNK {
             Expected::Reassemble(Box::new(transaction), route)
         } else {
-            Expected::Admit(self.facts(&transaction, &encoded, now.0))
+            Expected::Admit(self.facts(&transaction, now.0))
         }
     }
 
@@ -106,7 +106,7 @@ impl Oracle {
         } else if route == Route::Forward && LOOKUPS.contains(&transaction.kind()) {
             Expected::Forward(encoded)
         } else {
-            Expected::Admit(self.facts(transaction, &encoded, now.0))
+            Expected::Admit(self.facts(transaction, now.0))
         }
     }
 

@@ -67,7 +67,7 @@ impl Oracle {
     /// Returns what admission must receive for a valid mail, or all defects of an invalid one.
     fn predict_mail(&mut self, bytes: &Bytes) -> Result<Facts, Defects> {
         let mail = WireMail::decode(bytes).ok_or_else(|| vec![UNDECODABLE])?;
-        let (payload, encoded) = WirePayload::decode(&mail.payload).ok_or_else(|| vec![UNDECODABLE])?;
+        let (payload, _) = WirePayload::decode(&mail.payload).ok_or_else(|| vec![UNDECODABLE])?;
         let transaction = &payload.transaction;
         // Each pair is a requirement, and the defect if it is not met.
         let mut defects = unmet_requirements([
@@ -81,6 +81,6 @@ impl Oracle {
             defects.push(if defect == "bad-signature" { "holder-signature" } else { "holder-delegation" });
         }
         defects.extend(self.payload_defects(&payload, mail.held_at_ms));
-        if defects.is_empty() { Ok(self.facts(transaction, &encoded, mail.held_at_ms)) } else { Err(defects) }
+        if defects.is_empty() { Ok(self.facts(transaction, mail.held_at_ms)) } else { Err(defects) }
     }
 }

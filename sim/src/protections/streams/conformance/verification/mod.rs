@@ -19,7 +19,6 @@ use super::Auditor;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use crate::words::plain;
-use bytes::Bytes;
 use claims::{Claim, Domain};
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::delegation::Delegation;
@@ -27,7 +26,7 @@ use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::transaction::Seal;
 use groundhog_engine::streams::verify::Verified;
 use rustc_hash::FxHashMap;
-use wire::{WirePayload, WireTransaction, account_of, class_of, sha256};
+use wire::{WirePayload, WireTransaction, account_of, class_of};
 
 /// Bounds the cache of delegations under a flood of new accounts.
 const MAX_CACHED_DELEGATIONS: usize = 1_024;
@@ -137,8 +136,8 @@ impl Oracle {
         defects
     }
 
-    /// The facts of a valid transaction, whose encoding is `encoded`.
-    fn facts(&mut self, transaction: &WireTransaction, encoded: &Bytes, verified_at: u64) -> Facts {
+    /// The facts of a valid transaction.
+    fn facts(&mut self, transaction: &WireTransaction, verified_at: u64) -> Facts {
         Facts {
             origin: self.delegator(&transaction.seal.delegation).expect("the transaction is valid"),
             destination: transaction.destination,
@@ -146,7 +145,7 @@ impl Oracle {
             sequence: transaction.sequence,
             expires: transaction.expires(),
             data_bytes: transaction.data.len(),
-            digest: sha256(&[encoded]),
+            digest: transaction.digest(),
             verified_at,
         }
     }

@@ -5,6 +5,7 @@ use super::wire::WireMail;
 use super::*;
 use crate::protections::streams::conformance::Component;
 use crate::protections::streams::conformance::audit::violated_by;
+use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::NetworkId;
 use groundhog_engine::identity::delegation::Signer;

@@ -2,15 +2,16 @@
 //!
 //! A window must follow every authentic transaction, so that makes the transaction stale. An order that the
 //! protection chose does not count: a lane must keep its originals in order, and a drain pass the mail that it fetched.
-//! Nor does it count if a pass has left the mail waiting although the node had room for it. A pass may give up
+//! Nor does it count if a pass was still working on the mail, or had left it waiting, although the node had room for it. A pass may give up
 //! mail that is held ahead of the clock only for more mail that is due, which is a loss of its own.
 
 use super::NecessaryLoss;
 use crate::protections::streams::invariants::prelude::*;
-use crate::protections::streams::model::Wait;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
-use crate::protections::streams::model::reference_custody::RecordState;
+use crate::protections::streams::model::reference_custody::{CUSTODY_MAX, RecordState};
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
+use crate::protections::streams::model::{LatestPass, Wait};
+use std::cell::LazyCell;
 
 /// The highest sequences of one stream that have arrived at one node.
 #[derive(Default)]
@@ -39,11 +40,19 @@ struct Arrivals {
 }
 
 #[derive(Default)]
+struct Endangered {
+    pass_began: SimTime,
+    by_mail: SortedMap<TransactionNumber, Vec<TransactionNumber>>,
+}
+
+#[derive(Default)]
 pub(super) struct Overtaking {
     highest: DenseMap<RecordNumber, Highest>,
     arrivals: DenseMap<TransactionNumber, Arrivals>,
-    /// The mail that each node's latest mail has passed over, unless a limit refuses that one.
-    newly_passed: PerNode<Vec<TransactionNumber>>,
+    /// What the unanswered mail of each node's latest pass will have passed over, if it is admitted.
+    endangered: PerNode<Endangered>,
+    /// When a limit or a failed batch has last refused each node's mail.
+    refused_at: PerNode<Option<SimTime>>,
 }
 
 const fn is_window_ahead(sequence: u64, of: &Transaction) -> bool {
@@ -55,37 +64,73 @@ fn custody_of(node: NodeId, mail: TransactionNumber, now: &Now<'_>) -> Option<Re
     now.custody.get(node, mail).filter(|delivery| delivery.dispatched).map(|delivery| delivery.memory)
 }
 
+fn number_of(node: NodeId, mail: &Transaction, now: &Now<'_>) -> TransactionNumber {
+    now.numbers.transaction_with_digest(node, &mail.digest).expect("holding a mail numbers it")
+}
+
+/// Whether custody and the store's budget certainly have room for all the mail of the node's latest pass, and one more.
+fn has_room_for_pass(node: NodeId, pass: &LatestPass, now: &Now<'_>) -> bool {
+    let mut others = now.custody.held_since(node, now.life(node), pass.earlier_takes);
+    for mail in now.fetched_mail.get(node).into_iter().flatten() {
+        others.remove(&number_of(node, mail, now));
+    }
+    let mails = others.len() + pass.inbox_len;
+    let unwritten = now.budget.peak_requests(node) as usize;
+    let records = now.view.store_use(node).records as usize + unwritten + pass.inbox_len;
+    mails < now.plan.config.options.custody_entries.get().min(CUSTODY_MAX)
+        && !now.budget.may_be_tight(node, records, mails)
+}
+
 impl Overtaking {
-    pub fn arrived(&mut self, node: NodeId, transaction: &Transaction, passage: Passage, now: &Now<'_>) {
-        let sequence = transaction.sequence.0;
-        let highest = self.highest.at(now.record());
-        if passage.is_from_inbox() {
-            self.newly_passed.at(node).clear();
+    fn pass_over(&mut self, node: NodeId, number: TransactionNumber, now: &Now<'_>) {
+        let overtaken = self.arrivals.at(number);
+        match custody_of(node, number, now) {
+            Some(RecordState::Kept) => overtaken.is_passed_in_custody = true,
+            _ => overtaken.is_passed_over = true,
         }
+    }
+
+    /// Judges the arrival of `transaction` for the fetched mail that it would make stale.
+    fn judge_fetched_mail(&mut self, node: NodeId, transaction: &Transaction, is_mail: bool, now: &Now<'_>) {
+        let pass = now.latest_pass.get(node).copied().unwrap_or_default();
+        let is_running = pass.runs_in == Some(now.life(node));
         let has_waiting_mail = now.waiting_mail.get(node).is_some_and(|waiting| !waiting.is_empty());
-        if passage.is_from_inbox() || has_waiting_mail {
-            for mail in now.fetched_mail.get(node).into_iter().flatten() {
-                let was_in_time = !is_window_ahead(highest.by_any_route, mail);
-                if was_in_time && is_window_ahead(sequence, mail) && mail.stream == transaction.stream {
-                    let number = now.numbers.transaction_with_digest(node, &mail.digest);
-                    let number = number.expect("holding a mail numbers it");
-                    let overtaken = self.arrivals.at(number);
-                    if passage.is_from_inbox() && !overtaken.is_passed_over {
-                        self.newly_passed.at(node).push(number);
+        if !is_mail && !is_running && !has_waiting_mail {
+            return;
+        }
+        let highest = self.highest.at(now.record()).by_any_route;
+        let was_refused = *self.refused_at.at(node) >= Some(pass.began);
+        let has_room = LazyCell::new(|| !was_refused && has_room_for_pass(node, &pass, now));
+        let is_endangered = |mail: &&Transaction| {
+            !is_window_ahead(highest, mail)
+                && is_window_ahead(transaction.sequence.0, mail)
+                && mail.stream == transaction.stream
+        };
+        for mail in now.fetched_mail.get(node).into_iter().flatten().filter(is_endangered) {
+            let number = number_of(node, mail, now);
+            let overtaken = self.arrivals.at(number);
+            match now.wait_of(node, mail) {
+                Some(Wait::Neglected) => self.pass_over(node, number, now),
+                Some(Wait::Refused | Wait::Behind) => overtaken.had_no_room = true,
+                None if overtaken.was_too_large => overtaken.had_no_room = true,
+                None if is_mail => {
+                    let endangered = self.endangered.at(node);
+                    if std::mem::replace(&mut endangered.pass_began, pass.began) != pass.began {
+                        endangered.by_mail.clear();
                     }
-                    let is_passed = match custody_of(node, number, now) {
-                        Some(RecordState::Kept) => &mut overtaken.is_passed_in_custody,
-                        _ => &mut overtaken.is_passed_over,
-                    };
-                    match now.wait_of(node, mail) {
-                        Some(Wait::Neglected) => *is_passed = true,
-                        Some(Wait::Refused | Wait::Behind) => overtaken.had_no_room = true,
-                        None if overtaken.was_too_large => overtaken.had_no_room = true,
-                        None => *is_passed |= passage.is_from_inbox(),
-                    }
+                    endangered.by_mail.entry(now.transaction()).or_default().push(number);
                 }
+                None if !is_running => {}
+                None if *has_room => self.pass_over(node, number, now),
+                None => overtaken.had_no_room = true,
             }
         }
+    }
+
+    pub fn arrived(&mut self, node: NodeId, transaction: &Transaction, passage: Passage, now: &Now<'_>) {
+        self.judge_fetched_mail(node, transaction, passage.is_from_inbox(), now);
+        let sequence = transaction.sequence.0;
+        let highest = self.highest.at(now.record());
         let arrivals = self.arrivals.at(now.transaction());
         if passage.honest {
             arrivals.is_original_overtaken = is_window_ahead(highest.by_detour, transaction);
@@ -103,12 +148,17 @@ impl Overtaking {
     }
 
     pub fn mail_answered(&mut self, node: NodeId, mail: &Transaction, answer: Answer, now: &Now<'_>) {
-        if answer.dispatches() {
-            self.judge_mail_ahead(node, mail, now);
-        } else if let Answer::Refused(_) = answer {
-            for number in self.newly_passed.at(node).drain(..) {
-                self.arrivals.at(number).is_passed_over = false;
-            }
+        if !matches!(answer, Answer::Verdict(_)) {
+            *self.refused_at.at(node) = Some(now.at);
+        }
+        if !answer.dispatches() {
+            return;
+        }
+        self.judge_mail_ahead(node, mail, now);
+        let endangered = self.endangered.at(node);
+        let passed = endangered.by_mail.remove(&now.transaction());
+        if now.latest_pass.get(node).is_some_and(|pass| pass.began == endangered.pass_began) {
+            passed.into_iter().flatten().for_each(|number| self.pass_over(node, number, now));
         }
     }
 
@@ -132,8 +182,7 @@ impl Overtaking {
             if !is_earlier || is_window_ahead(previous, mail) {
                 continue;
             }
-            let number = now.numbers.transaction_with_digest(node, &mail.digest);
-            let number = number.expect("holding a mail numbers it");
+            let number = number_of(node, mail, now);
             if self.arrivals.at(number).has_arrived {
                 continue;
             }

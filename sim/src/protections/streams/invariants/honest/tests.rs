@@ -66,13 +66,14 @@ fn apply(ledger: &mut Ledger, step: Step) {
         Abandon => Observed::AdmissionAbandoned { message, node, life, transaction },
         Mail(step) => Observed::Mail { message, node, life, transaction, step },
         Fetch => {
-            return ledger
-                .observe(RECEIVER, &DrainPass::Began { fetched: vec![transaction], ahead: Vec::new() });
+            let (fetched, ahead) = (vec![transaction], Vec::new());
+            return ledger.observe(RECEIVER, &DrainPass::Began { life, inbox_len: 1, fetched, ahead });
         }
         FetchAheadOf(due) => {
             let fetched = due.iter().copied().map(numbered).collect();
             let ahead = vec![(transaction, WallMs(u64::MAX))];
-            return ledger.observe(RECEIVER, &DrainPass::Began { fetched, ahead });
+            let inbox_len = due.len() + 1;
+            return ledger.observe(RECEIVER, &DrainPass::Began { life, inbox_len, fetched, ahead });
         }
         AnswerMail(sequence, answer) => {
             apply(ledger, Arrive(sequence, INBOX));
@@ -147,14 +148,14 @@ fn only_a_whole_window_that_the_protection_did_not_reorder_makes_a_copy_stale() 
     assert!(!holds(&[Arrive(32, RETRANSMITTED), Refuse(HONEST, Fork)]));
     assert!(!holds(&[Arrive(99, HONEST), Refuse(HONEST, Stale)]));
     assert!(holds(&[Mail(HELD), Arrive(32, INBOX), Fetch, Refuse(INBOX, Stale), Mail(DELETED)]));
-    assert!(!holds(&[Mail(HELD), Fetch, Arrive(32, INBOX), Refuse(INBOX, Stale)]));
+    assert!(!holds(&[Mail(HELD), Fetch, ADMIT_32, Refuse(INBOX, Stale)]));
 }
 
 #[test]
 fn admitted_mail_may_become_stale_only_if_a_fault_removes_it_from_custody() {
     // The model notices a fault only between two opens, so each history begins with one.
-    let in_order = [Restart, Mail(HELD), Fetch, Admit(INBOX), Dispatch, Arrive(32, INBOX)];
-    let reordered = [Restart, Mail(HELD), Fetch, Arrive(32, INBOX)];
+    let in_order = [Restart, Mail(HELD), Fetch, Admit(INBOX), Dispatch, ADMIT_32];
+    let reordered = [Restart, Mail(HELD), Fetch, ADMIT_32];
     let stale = [Restart, Arrive(33, HONEST), Refuse(INBOX, Stale)];
     assert!(holds(&[&in_order[..], &[Clear], &stale].concat()));
     assert!(!holds(&[&in_order[..], &stale].concat()));
@@ -199,10 +200,16 @@ fn fetched_mail_may_wait_only_for_room() {
 }
 
 #[test]
+fn a_direct_message_may_overtake_only_mail_that_is_not_fetched_yet() {
+    assert!(holds(&[Mail(HELD), Arrive(32, HONEST), Fetch, Refuse(INBOX, Stale), Mail(DELETED)]));
+    assert!(!holds(&[Mail(HELD), Fetch, Arrive(32, HONEST), Refuse(INBOX, Stale), Mail(DELETED)]));
+}
+
+#[test]
 fn only_mail_that_is_too_large_may_be_passed_over() {
     let passed_over = |reason| {
         let refused = [Mail(HELD), Fetch, Arrive(0, INBOX), Respond(INBOX, Answer::Refused(reason))];
-        holds(&[&refused[..], &[Arrive(32, INBOX), Refuse(INBOX, Stale)]].concat())
+        holds(&[&refused[..], &[ADMIT_32, Refuse(INBOX, Stale)]].concat())
     };
     assert!(passed_over("byte-rate-exhausted") && !passed_over("message-rate-exhausted"));
 }

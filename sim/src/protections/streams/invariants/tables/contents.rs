@@ -46,10 +46,12 @@ pub struct Contents {
     pub senders: FxHashMap<RecordName, u64>,
     pub receivers: FxHashMap<RecordName, Receiver>,
     pub custody: SortedSet<HeldMail>,
-    /// The number of receiver streams per introducer.
+    /// The node's clock at the latest call.
+    wall: WallMs,
+    /// The number of receiver streams per introducer that are not spent at that time.
     pub charged: SortedMap<Introducer, u32>,
-    /// Rises when a receiver stream is added or removed, or `custody` is written. The invariant recomputes
-    /// how full the tables should be only after this has changed.
+    /// Rises when `charged` or the unspent mail in `custody` changes. The invariant recomputes how full the tables
+    /// should be only after this has changed.
     pub usage_version: u64,
     /// The keys of `receivers`, ordered by spent time.
     by_expiry: SortedSet<(WallMs, RecordName)>,
@@ -95,9 +97,27 @@ impl Contents {
         }
     }
 
-    /// The receiver streams that are spent at `wall`.
-    pub fn spent_streams(&self, wall: WallMs) -> impl Iterator<Item = &Receiver> {
-        let spent = self.by_expiry.iter().take_while(move |(spent, _)| *spent < wall);
+    /// Takes the streams that are spent at `wall` out of `charged`, and puts back those that no longer are.
+    pub fn set_clock(&mut self, wall: WallMs) {
+        let previous = std::mem::replace(&mut self.wall, wall);
+        let passed = previous.min(wall)..previous.max(wall);
+        let first_name = RecordName([0; 20]);
+        for (_, record) in self.by_expiry.range((passed.start, first_name)..(passed.end, first_name)) {
+            let charged = self.charged.entry(self.receivers[record].introducer).or_default();
+            *charged = if wall > previous { *charged - 1 } else { *charged + 1 };
+            self.usage_version += 1;
+        }
+        let first_passed = self.custody.iter().find(|mail| mail.spent >= passed.start);
+        self.usage_version += u64::from(first_passed.is_some_and(|mail| mail.spent < passed.end));
+    }
+
+    pub fn unspent_mails(&self) -> usize {
+        self.custody.len() - self.custody.iter().take_while(|mail| mail.spent < self.wall).count()
+    }
+
+    /// The receiver streams that are spent, earliest first.
+    pub fn spent_streams(&self) -> impl Iterator<Item = &Receiver> {
+        let spent = self.by_expiry.iter().take_while(|(spent, _)| *spent < self.wall);
         spent.map(|(_, record)| &self.receivers[record])
     }
 
@@ -109,13 +129,19 @@ impl Contents {
                 let old = assign(&mut self.receivers, record, new);
                 if let Some(old) = old {
                     self.by_expiry.remove(&(old.spent, record));
-                    *self.charged.entry(old.introducer).or_default() -= 1;
                 }
                 if let Some(new) = new {
                     self.by_expiry.insert((new.spent, record));
-                    *self.charged.entry(new.introducer).or_default() += 1;
                 }
-                if old.is_some() != new.is_some() {
+                let [was_charged, is_charged] = [old, new]
+                    .map(|stream| Some(stream.filter(|stream| stream.spent >= self.wall)?.introducer));
+                if was_charged != is_charged {
+                    was_charged
+                        .into_iter()
+                        .for_each(|introducer| *self.charged.entry(introducer).or_default() -= 1);
+                    is_charged
+                        .into_iter()
+                        .for_each(|introducer| *self.charged.entry(introducer).or_default() += 1);
                     self.usage_version += 1;
                 }
                 Write::Receiver(record, old)

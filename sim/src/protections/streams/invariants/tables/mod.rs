@@ -16,12 +16,14 @@ use super::prelude::*;
 use crate::accounts::account;
 use crate::words::counted;
 use contents::Contents;
-use model::{Call, Forgotten, Model};
+use groundhog_engine::units::MonotonicNs;
+use model::{Call, Forgotten, Model, Retention};
 
 #[derive(Default)]
 struct NodeState {
     /// The records that the current open has reported as bad.
     bad_records: SortedSet<RecordName>,
+    booted: MonotonicNs,
     /// `None` after a violation, so that one mistake is reported once.
     model: Option<Box<Model>>,
 }
@@ -37,9 +39,10 @@ pub struct Tables {
 fn build_model(
     node: NodeId,
     reported_restored: u32,
-    reported_bad: &SortedSet<RecordName>,
+    state: &NodeState,
     now: &Now<'_>,
 ) -> Result<Model, String> {
+    let reported_bad = &state.bad_records;
     // `store` belongs to the model that all invariants share, not to the `Model` that is built here. It holds
     // the records as the node really read them.
     let store = now.store(node).expect("the model loads the store before the monitors read the event");
@@ -67,7 +70,9 @@ fn build_model(
     let own_account = account(now.plan.seed, now.plan.accounts().of(node));
     let forgotten =
         Forgotten::new(own_account, now.view.watermarks(node).unwrap_or_default().loaded, &contents);
-    Ok(Model::new(contents, forgotten, reported_bad.clone(), &now.limits))
+    contents.set_clock(now.view.wall_clock(node, now.at).unwrap_or_default());
+    let retention = Retention::new(node, state.booted, now);
+    Ok(Model::new(contents, forgotten, retention, reported_bad.clone(), &now.limits))
 }
 
 impl Tables {
@@ -75,7 +80,7 @@ impl Tables {
     /// checks the engine's next reports against them.
     fn note_call(&mut self, node: NodeId, call: Option<Call>) {
         if let Some(model) = &mut self.nodes.at(node).model {
-            model.call = call;
+            model.begin_call(call);
         }
     }
 
@@ -87,7 +92,7 @@ impl Tables {
             }
             Report::Commit(CommitEvent::Opened { restored, .. }) => {
                 findings.checked();
-                match build_model(node, *restored, &state.bad_records, now) {
+                match build_model(node, *restored, state, now) {
                     Ok(model) => state.model = Some(Box::new(model)),
                     Err(mistake) => findings.did_wrong(node, mistake),
                 }
@@ -125,7 +130,10 @@ impl Monitor for Tables {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
-            Event::World(World::Booted { node, .. }) => *self.nodes.at(*node) = NodeState::default(),
+            Event::World(World::Booted { node, .. }) => {
+                let booted = now.view.monotonic_clock(*node, now.at).unwrap_or_default();
+                *self.nodes.at(*node) = NodeState { booted, ..NodeState::default() };
+            }
             Event::Seen(Observed::Arrived { node, wall, transaction, introducer, .. }) => {
                 self.note_call(*node, Some(Call::new(transaction, *wall, Some(*introducer))));
             }

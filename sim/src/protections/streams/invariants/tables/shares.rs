@@ -7,7 +7,6 @@ use super::contents::Contents;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::fair_claim::{fair_share, floor_of};
 use groundhog_engine::internal::streams::TableUse;
-use std::borrow::Cow;
 
 /// The number of streams of each introducer.
 type Charged = SortedMap<Introducer, u32>;
@@ -23,23 +22,6 @@ fn pool_users(charged: &Charged, limits: &SlotLimits) -> impl Iterator<Item = (I
 
 fn streams_in_pool(charged: &Charged, limits: &SlotLimits) -> u32 {
     pool_users(charged, limits).map(|(_, streams)| streams).sum()
-}
-
-/// The limit that one more stream of `introducer` would exceed, given the expected `contents` of the node's
-/// tables. Streams that are spent at the node's clock reading `wall` do not count, even if they are not
-/// retired yet.
-pub fn exceeded(
-    contents: &Contents,
-    introducer: Introducer,
-    wall: WallMs,
-    limits: &SlotLimits,
-) -> Option<CapacityLimit> {
-    // Copy the counts only if there are spent streams to subtract.
-    let mut charged = Cow::Borrowed(&contents.charged);
-    for stream in contents.spent_streams(wall) {
-        *charged.to_mut().entry(stream.introducer).or_default() -= 1;
-    }
-    exceeded_by(&charged, introducer, limits)
 }
 
 /// The limit that one more stream of `introducer` would exceed if all of the `charged` streams count.
@@ -77,7 +59,7 @@ pub fn exceeded_by(charged: &Charged, introducer: Introducer, limits: &SlotLimit
 pub fn usage(contents: &Contents, limits: &SlotLimits) -> TableUse {
     let mut usage = TableUse {
         pool: streams_in_pool(&contents.charged, limits),
-        custody: contents.custody.len() as u32,
+        custody: contents.unspent_mails() as u32,
         ..TableUse::default()
     };
     for (introducer, &streams) in &contents.charged {

@@ -5,15 +5,17 @@
 //!
 //! - An abandoned admission's result is never observed. It still takes effect, unless a disk error has failed
 //!   its batch or a limit has refused it.
-//! - Any admission can retire a spent stream, and a wall clock can be set back. If an earlier admission read
-//!   a time at which the stream was spent, and the current one does not, the stream may or may not have been
-//!   retired.
+//! - Once an admission has read a time at which the stream was spent, it may or may not have been retired. If it was
+//!   not, its next transaction is `first` too, but the window keeps what it has, in case the clock is set back.
 
 use super::window_model::Arrival;
 use crate::protections::streams::invariants::prelude::*;
 
 /// The most candidate windows for one stream. Beyond this, the stream is not checked until its node restarts.
 const MAX_CANDIDATES: usize = 8;
+
+/// The same for the candidates that differ only in how often the stream was retired, which each new sequence can add.
+const MAX_RENEWED_CANDIDATES: usize = 64;
 
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Candidate {
@@ -30,13 +32,18 @@ impl Candidate {
 
     /// Returns the verdict for the arrival, without changing the window.
     fn classify(&self, arrival: &Arrival) -> VerdictKind {
-        self.window.classify(arrival.sequence, arrival.digest_word)
+        if arrival.wall > self.spent {
+            VerdictKind::First
+        } else {
+            self.window.classify(arrival.sequence, arrival.digest_word)
+        }
     }
 
     /// Returns the verdict for the arrival, and applies it if it is admitted.
     fn observe(&mut self, arrival: &Arrival) -> VerdictKind {
-        let verdict = self.window.observe(arrival.sequence, arrival.digest_word);
+        let verdict = self.classify(arrival);
         if verdict.admits() {
+            self.window.observe(arrival.sequence, arrival.digest_word);
             self.spent = self.spent.max(arrival.spent);
         }
         verdict
@@ -94,13 +101,14 @@ impl Candidates {
         self.states.iter().any(|candidate| candidate.classify(arrival).admits())
     }
 
-    /// Models the retirement that precedes the arrival's admission. A candidate that is spent by the
-    /// clock of this admission is certainly retired, and becomes empty. A candidate that is spent only by a
-    /// higher, earlier clock reading may have been retired, so it stays and an empty candidate is added.
+    /// Models the retirement that precedes the arrival's admission. A spent candidate is certainly retired if its
+    /// window is in the way, or if there is no retention. Any other that is or was spent may have been retired, so it
+    /// stays and an empty candidate is added.
     pub(super) fn retire_spent(&mut self, arrival: &Arrival) {
         let mut may_be_retired = false;
         for candidate in self.states.iter_mut().filter(|candidate| candidate.has_window()) {
-            if arrival.wall > candidate.spent {
+            let is_in_the_way = || !candidate.window.classify(arrival.sequence, arrival.digest_word).admits();
+            if arrival.wall > candidate.spent && (!arrival.has_retention || is_in_the_way()) {
                 *candidate = Candidate::default();
             } else {
                 may_be_retired |= arrival.highest_wall > candidate.spent;
@@ -134,7 +142,14 @@ impl Candidates {
         self.states.retain_mut(|candidate| candidate.observe(arrival) == actual);
         // A damaged record, too, is reported only for its first verdict.
         self.is_damaged = false;
-        self.states.is_empty().then_some(Mismatch { sequence: arrival.sequence, actual, expected })
+        let mismatch =
+            self.states.is_empty().then_some(Mismatch { sequence: arrival.sequence, actual, expected });
+        // Older candidates become equal first, as their differences leave the window.
+        self.states.dedup();
+        if self.states.len() > MAX_RENEWED_CANDIDATES {
+            self.states = SmallVec::new();
+        }
+        mismatch
     }
 
     /// Applies an abandoned admission. A candidate also remains as it was if the admission may have failed or been
@@ -144,7 +159,7 @@ impl Candidates {
         self.retire_spent(arrival);
         for candidate in &mut self.states {
             // A new stream needs room in the table and in its introducer's share.
-            if arrival.is_limited || !candidate.has_window() {
+            if arrival.is_limited || candidate.classify(arrival) == VerdictKind::First {
                 without_effect.push(candidate.clone());
             }
             candidate.observe(arrival);

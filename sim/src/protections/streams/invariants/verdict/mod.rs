@@ -2,7 +2,7 @@
 //!
 //! Each stream's reference window reads the sequence and digest of its arrivals in admission order.
 //! Timestamps, relays and other streams play no part. Failed and refused admissions leave it unchanged, and
-//! after a restart it starts from the record that the node has read. It is emptied if the stream is spent
+//! after a restart it starts from the record that the node has read. It starts again if the stream is spent
 //! when a transaction arrives.
 //!
 //! An admission is *abandoned* if its caller stops waiting, so that its answer is never observed.
@@ -119,6 +119,7 @@ impl Monitor for Verdict {
                     wall: *wall,
                     // If the clock was set back, an admission at this time may have retired the stream.
                     highest_wall: now.lifespans.latest_since_boot(*node).max(*wall),
+                    has_retention: now.plan.config.retention_ms > 0,
                     passage: *passage,
                     is_limited: now.plan.config.quota.is_some() || passage.is_from_inbox(),
                     error_count: *self.error_count.at(*node),

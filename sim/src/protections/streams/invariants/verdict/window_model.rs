@@ -22,6 +22,7 @@ pub(super) struct Arrival {
     /// The highest wall clock at any admission of this boot so far. It exceeds `wall` if the clock has been
     /// set back. That earlier admission may then have retired the stream, even if it is not spent at `wall`.
     pub(super) highest_wall: WallMs,
+    pub(super) has_retention: bool,
     pub(super) passage: Passage,
     /// Whether a quota or the room in custody can refuse it, even if its stream exists.
     pub(super) is_limited: bool,
@@ -73,6 +74,7 @@ impl WindowModel {
             spent: WallMs(u64::MAX),
             wall: WallMs(0),
             highest_wall: WallMs(0),
+            has_retention: false,
             passage,
             is_limited: false,
             error_count: 0,

@@ -27,6 +27,8 @@ mod arrivals;
 mod connections;
 mod sets;
 
+pub use sets::MAY_LINGER_MS;
+
 use super::fair_claim::OverClaim;
 use super::interning::Interner;
 use super::prelude::*;

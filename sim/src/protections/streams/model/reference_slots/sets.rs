@@ -10,9 +10,9 @@
 use super::ReferenceSlots;
 use crate::protections::streams::model::prelude::*;
 
-/// How long a spent stream still counts as possibly charged. The engine need not retire it at once, because
-/// each admission retires only a limited number of streams, and clocks can be set back.
-const MAY_LINGER_MS: u64 = 600_000;
+/// How long a spent stream still counts as possibly charged. The engine does not retire it at once, and it counts
+/// again if the clock is set back.
+pub const MAY_LINGER_MS: u64 = 600_000;
 
 impl ReferenceSlots {
     /// The number of streams certainly charged to each introducer. It can include streams that have become

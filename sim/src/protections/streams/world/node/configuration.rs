@@ -1,6 +1,7 @@
 //! Configures a node's engine. A limit that the plan leaves at its documented value keeps the engine's own
 //! default, so that scenarios run what production runs.
 
+use crate::protections::retention::RETENTION_MS;
 use crate::protections::streams::model::specified;
 use crate::protections::streams::model::store_budget::OpenedWithBudget;
 use crate::protections::streams::world::prelude::*;
@@ -40,6 +41,9 @@ impl StreamsWorld<'_> {
         }
         if planned.options.custody_entries != specified::CUSTODY_ENTRIES {
             config.custody_entries = planned.options.custody_entries;
+        }
+        if planned.retention_ms != RETENTION_MS {
+            config.retention_ms = planned.retention_ms;
         }
         self.volatile(node).budget_bytes = capacity_bytes;
         // Pass the budget to the invariants. This records no event.

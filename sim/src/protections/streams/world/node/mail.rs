@@ -21,8 +21,10 @@ use futures_util::FutureExt;
 use futures_util::future::select;
 use groundhog_engine::streams::Introducer;
 use groundhog_engine::streams::node::{Application, Step};
+use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
+use std::sync::MutexGuard;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
@@ -47,7 +49,7 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         auditor,
         undispatched: AtomicI32::new(0),
         is_cancelled: AtomicBool::new(false),
-        unanswered: Mutex::new(None),
+        unanswered: Mutex::default(),
     };
     let period_ns = every_us.saturating_mul(1_000);
     if !process.plan.ending.fetches_at_boot {
@@ -67,7 +69,8 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
                     ahead.extend(held_at(bytes).map(|held| (mail_id.transaction, held)));
                 }
             }
-            process.if_alive(|world| world.observe(node, &DrainPass::Began { fetched, ahead }));
+            let began = DrainPass::Began { life: process.life, inbox_len: mails.len(), fetched, ahead };
+            process.if_alive(|world| world.observe(node, &began));
         }
         let inbox =
             mails.into_iter().map(|(mail_id, bytes)| (mail_id.transaction.digest, bytes, mail_id)).collect();
@@ -78,9 +81,8 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let waiting =
             application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
         if has_mail {
-            if let Some(waiting) = waiting {
-                process.if_alive(|world| world.observe(node, &DrainPass::Ended { waiting }));
-            }
+            let end = waiting.map_or(DrainPass::Cancelled, |waiting| DrainPass::Ended { waiting });
+            process.if_alive(|world| world.observe(node, &end));
             let undispatched = application.undispatched.load(Ordering::Relaxed);
             application.auditor.compare("the number of mails admitted but not dispatched", undispatched, 0);
         }
@@ -110,12 +112,12 @@ struct MailApplication<'a> {
     process: &'a Process,
     /// Reports a violation of the relay inbox's invariant if a compared value differs from the expected one.
     auditor: Auditor,
-    /// Admissions minus dispatches. It must be 0 after each pass, because every admitted mail is dispatched.
+    /// Admissions minus dispatches. It must be 0 after each complete pass, because every admitted mail is dispatched.
     undispatched: AtomicI32,
     /// Whether the pass is dropped when it next waits.
     is_cancelled: AtomicBool,
-    /// The mail whose admission is in progress.
-    unanswered: Mutex<Option<MailId>>,
+    /// The mail whose admissions are in progress, oldest first.
+    unanswered: Mutex<VecDeque<MailId>>,
 }
 
 impl MailApplication<'_> {
@@ -135,14 +137,16 @@ impl MailApplication<'_> {
         }
         let Process { node, life, .. } = *self.process;
         self.process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
-        if let Some(MailId { message, transaction }) = self.replace_unanswered(None) {
+        self.undispatched.store(0, Ordering::Relaxed);
+        let abandoned = std::mem::take(&mut *self.unanswered());
+        for MailId { message, transaction } in abandoned {
             self.process.record(&Observed::AdmissionAbandoned { message, node, life, transaction });
         }
         None
     }
 
-    fn replace_unanswered(&self, mail_id: Option<MailId>) -> Option<MailId> {
-        std::mem::replace(&mut self.unanswered.lock().expect("nothing panics under this lock"), mail_id)
+    fn unanswered(&self) -> MutexGuard<'_, VecDeque<MailId>> {
+        self.unanswered.lock().expect("nothing panics under this lock")
     }
 
     /// Checks that a mail is not admitted again while it waits for the application to take it.
@@ -198,11 +202,11 @@ impl Application<MailId> for MailApplication<'_> {
                 (Introducer::Inbox, false),
             );
             self.check_not_awaiting_take(&transaction);
-            self.replace_unanswered(Some(*mail_id));
+            self.unanswered().push_back(*mail_id);
             self.is_cancelled.fetch_or(self.process.cancels("admission of mail"), Ordering::Relaxed);
         }
         if let Step::Answered { result, .. } = step {
-            self.replace_unanswered(None);
+            self.unanswered().pop_front();
             self.undispatched.fetch_add(result.is_ok().into(), Ordering::Relaxed);
         }
         // A rejected mail failed verification, so it never reaches admission or custody.

@@ -1,6 +1,7 @@
 //! The [`Visit`] of a streams node.
 
 use super::Process;
+use crate::protections::retention::outlast;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use crate::protections::streams::world::excuse::is_store_removed;
 use crate::protections::streams::world::holdings::Holdings;
@@ -12,6 +13,7 @@ use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::{AdmitError, Refusal};
 use groundhog_engine::{CommitError, StoreError};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The documented number of spent streams that one admission retires.
 const RETIRED_PER_ADMISSION: usize = 64;
@@ -19,6 +21,14 @@ const RETIRED_PER_ADMISSION: usize = 64;
 pub(super) async fn run(process: Arc<Process>) -> Visit {
     let host = process.machine.host();
     let began = host.wall_now();
+    let sequences = AtomicU64::new(0);
+    let send = || send_until_swept(&process, began, &sequences);
+    let visit = send().await;
+    if visit.has_leftovers() { outlast(&host, process.plan.config.retention_ms, send).await } else { visit }
+}
+
+/// Sends enough messages to retire every stream, and counts what remains of that which had expired at `began`.
+async fn send_until_swept(process: &Process, began: WallMs, sequences: &AtomicU64) -> Visit {
     let account = visitor_keys().public().did();
     let streams = || {
         let held = process.engine.streams().snapshot().into_iter().flat_map(|snapshot| snapshot.streams);
@@ -38,9 +48,9 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
 
     // The last message finds every spent stream retired, so its answer counts.
     let mut messages_left = streams().div_ceil(RETIRED_PER_ADMISSION);
-    let mut sequence = Sequence(0);
     let answer = loop {
-        let frame = Mutex::new(Some(sign(&process, sequence)));
+        let sequence = Sequence(sequences.fetch_add(1, Ordering::Relaxed));
+        let frame = Mutex::new(Some(sign(process, sequence)));
         let lane = OneFrame { frame, source: source.clone(), may_be_full, answer: OnceLock::new() };
         process.engine.run_lane(account, &lane, &lane).await;
         process.machine.wait_until_idle().await;
@@ -48,7 +58,6 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
             break lane.answer.into_inner().unwrap_or(Answer::Refused("dropped"));
         }
         messages_left -= 1;
-        sequence.0 += 1;
     };
     if let Answer::Refused(reason) = answer
         && process.with_world(|world| is_store_removed(world, process.node))

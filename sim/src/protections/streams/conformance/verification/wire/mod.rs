@@ -97,6 +97,12 @@ impl WireTransaction {
         sha256(&[&self.destination.0, &self.id, &sequence, &has_reply_via, reply_via, &self.data])
     }
 
+    /// Covers the origin and what it has signed, but not the delegation.
+    pub fn digest(&self) -> [u8; 32] {
+        let [issued, lifetime] = [self.issued, self.lifetime_ms].map(u64::to_be_bytes);
+        sha256(&[&self.seal.delegation.delegator.0, &self.signed_hash(), &issued, &lifetime])
+    }
+
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let transaction = Self {
             destination: Did(reader.array()?),
@@ -139,7 +145,7 @@ pub struct WirePayload {
 }
 
 impl WirePayload {
-    /// Returns the payload, and the encoding of its transaction, which the transaction's digest covers.
+    /// Returns the payload, and the encoding of its transaction.
     pub fn decode(bytes: &Bytes) -> Option<(Self, Bytes)> {
         let mut reader = Reader::after_marker(PAYLOAD_MARKER, bytes)?;
         let (transaction, encoded) = reader.with_encoding(WireTransaction::read)?;
@@ -214,7 +220,7 @@ impl WireEvidence {
         out
     }
 
-    pub fn incoming_digest(&self) -> [u8; 32] {
+    pub fn incoming_hash(&self) -> [u8; 32] {
         let mut encoded = Vec::new();
         self.incoming.write(&mut encoded);
         sha256(&[&encoded])

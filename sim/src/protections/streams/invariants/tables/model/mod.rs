@@ -10,9 +10,11 @@
 
 mod forgotten;
 mod receiver;
+mod retention;
 mod ruling;
 
 pub use forgotten::Forgotten;
+pub use retention::Retention;
 
 use super::contents::{Contents, HeldMail, Write};
 use super::dependencies::Dependencies;
@@ -39,6 +41,11 @@ pub struct Call {
     /// The limit that made the engine refuse a new stream.
     limit_met: Option<CapacityLimit>,
     quota_refusal: Option<&'static str>,
+    /// The sizes of the receiver table and of custody before the call.
+    streams_before: usize,
+    mails_before: usize,
+    /// Whether it has retired its own stream, whose window may have been in the way.
+    has_restarted_stream: bool,
 }
 
 impl Call {
@@ -50,6 +57,9 @@ impl Call {
             introducer,
             limit_met: None,
             quota_refusal: None,
+            streams_before: 0,
+            mails_before: 0,
+            has_restarted_stream: false,
         }
     }
 
@@ -62,9 +72,10 @@ impl Call {
 #[derive(Default)]
 pub struct Model {
     /// The call that the next transition of the receiver table answers.
-    pub call: Option<Call>,
+    call: Option<Call>,
     contents: Contents,
     forgotten: Forgotten,
+    retention: Retention,
     /// The watermark when the latest batch closed.
     batch_watermark: Watermark,
     bad_records: SortedSet<RecordName>,
@@ -91,6 +102,7 @@ impl Model {
     pub fn new(
         contents: Contents,
         forgotten: Forgotten,
+        retention: Retention,
         bad_records: SortedSet<RecordName>,
         limits: &SlotLimits,
     ) -> Self {
@@ -98,9 +110,21 @@ impl Model {
             expected_usage: shares::usage(&contents, limits),
             contents,
             forgotten,
+            retention,
             bad_records,
             ..Self::default()
         }
+    }
+
+    pub fn begin_call(&mut self, call: Option<Call>) {
+        self.call = call.map(|call| {
+            self.contents.set_clock(call.wall);
+            Call {
+                streams_before: self.contents.receivers.len(),
+                mails_before: self.contents.custody.len(),
+                ..call
+            }
+        });
     }
 
     /// Applies one report of the engine.
@@ -125,13 +149,13 @@ impl Model {
             // Link-local traffic has an in-memory window and no record.
             EngineEvent::LinkLocal { decision, .. } => self.check_call(None, decision, now)?,
             EngineEvent::Retired { stream, record, .. } => {
-                self.check_retirement(&stream, record, self.wall(node, now))?
+                self.check_retirement(node, &stream, record, now)?
             }
             EngineEvent::LimitMet { limit, .. } => self.current_call()?.limit_met = Some(limit),
             EngineEvent::Quota { charge, .. } => self.current_call()?.quota_refusal = charge.refused,
             EngineEvent::Custody { stream, digest, change: CustodyChange::Expired { spent }, .. } => {
                 let mail = HeldMail { spent, record: record_name_of(Table::Receiver, &stream), digest };
-                self.check_expiry(mail, self.wall(node, now))?;
+                self.check_expiry(node, mail, now)?;
             }
             EngineEvent::TableUse { used } => {
                 self.reported_usage = used;

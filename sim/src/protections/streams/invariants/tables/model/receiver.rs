@@ -22,26 +22,46 @@ const MIN_RETIREMENTS: u32 = 2;
 
 impl Model {
     /// Checks that the current transition may retire the stream of `record`, and removes it from the model.
-    /// The stream must exist and be spent.
     pub(super) fn check_retirement(
         &mut self,
+        node: NodeId,
         key: &StreamKey,
         record: RecordName,
-        wall: WallMs,
+        now: &Now<'_>,
     ) -> Result<(), String> {
+        let wall = self.wall(node, now);
         self.retirements += 1;
         if self.retirements > MAX_RETIREMENTS {
             return Err(format!("retired more than {MAX_RETIREMENTS} streams in one call (SWEPT_AT_A_TIME)"));
         }
         let stream =
-            self.contents.receivers.get(&record).ok_or("retired a stream that it should not have had")?;
+            *self.contents.receivers.get(&record).ok_or("retired a stream that it should not have had")?;
         if wall <= stream.spent {
             return Err(format!("retired a stream at {wall} that is needed until {}", stream.spent));
         }
-        self.forgotten.retire(key, *stream);
+        let may_be_in_the_way =
+            |call: &&mut Call| call.transaction.stream == *key && call.transaction.sequence.0 <= stream.high;
+        if let Some(call) = self.call.as_mut().filter(may_be_in_the_way) {
+            call.has_restarted_stream = true;
+        } else if !self.may_remove(node, stream.spent, now) {
+            return Err(format!("retired a stream at {wall} during its retention, although it had room"));
+        }
+        self.forgotten.retire(key, stream);
         self.write(Write::Receiver(record, None));
         self.dependencies.note_retirement(self.transition, record);
         Ok(())
+    }
+
+    /// Whether the current call may remove what was spent at this time: after the retention, or to make room in the
+    /// table or in the store's budget.
+    fn may_remove(&mut self, node: NodeId, spent: WallMs, now: &Now<'_>) -> bool {
+        self.retention.note_call(self.wall(node, now), now);
+        let needs_room = |call: &Call| {
+            let records = call.streams_before + self.contents.senders.len() + self.bad_records.len();
+            self.is_full(call.streams_before, now)
+                || now.budget.may_be_tight(node, records, call.mails_before)
+        };
+        self.retention.is_over(spent) || self.call.as_ref().is_some_and(needs_room)
     }
 
     /// Checks an admission or a take. `record` is `None` if a link-local window decided.
@@ -54,8 +74,9 @@ impl Model {
         // The engine reports its usage after a transition, so an omitted report shows only at the next one.
         self.check_usage()?;
         let call = self.call.take().ok_or(UNREQUESTED)?;
-        self.check_no_spent_mail_remains(&call)?;
-        self.check_no_spent_stream_remains(&call)?;
+        self.retention.note_call(call.wall, now);
+        self.check_no_spent_mail_remains(&call, decision, now)?;
+        self.check_no_spent_stream_remains(&call, now)?;
         if let Some(record) = record {
             // Only an admission has an introducer.
             let expected = match call.introducer {
@@ -80,52 +101,73 @@ impl Model {
     /// Counts the coverage points that the current admission reaches by leaving spent streams in the table. Call this
     /// before its decision is checked.
     pub fn count_leftover_streams(&self, record: RecordName, now: &Now<'_>, found: &mut Found) {
-        let Some(Call { wall, introducer: Some(introducer), .. }) = self.call else { return };
-        if self.retirements < MIN_RETIREMENTS || self.contents.spent_streams(wall).next().is_none() {
+        let Some(Call { introducer: Some(introducer), .. }) = self.call else { return };
+        if self.retirements < MAX_RETIREMENTS || self.contents.spent_streams().next().is_none() {
             return;
         }
         found.reached(Point::RetirementsAtLimit);
         if self.contents.receivers.contains_key(&record)
-            || self.exceeded_limit(introducer, wall, now).is_some()
+            || self.exceeded_limit(record, introducer, now).is_some()
         {
             return;
         }
-        match shares::exceeded_by(&self.contents.charged, introducer, &now.limits) {
+        let mut with_spent = self.contents.charged.clone();
+        self.contents
+            .spent_streams()
+            .for_each(|stream| *with_spent.entry(stream.introducer).or_default() += 1);
+        match shares::exceeded_by(&with_spent, introducer, &now.limits) {
             Some(CapacityLimit::Pool { .. }) => found.reached(Point::SpentFillPool),
             Some(CapacityLimit::Claim { .. }) => found.reached(Point::SpentFillClaim),
             _ => {}
         }
     }
 
-    /// An admission must retire spent streams, but may choose where to stop.
-    fn check_no_spent_stream_remains(&self, call: &Call) -> Result<(), String> {
+    /// An admission must retire streams whose retention has ended, but may choose where to stop.
+    fn check_no_spent_stream_remains(&self, call: &Call, now: &Now<'_>) -> Result<(), String> {
         let is_admission = call.introducer.is_some();
         if is_admission
             && self.retirements < MIN_RETIREMENTS
-            && let Some(stream) = self.contents.spent_streams(call.wall).next()
+            && let Some(stream) = self.contents.spent_streams().next()
+            && self.retention.is_overdue(stream.spent, call.wall, now)
         {
             return Err(format!("did not retire a stream at {} that expired at {}", call.wall, stream.spent));
         }
         Ok(())
     }
 
-    /// Checks that a mail may expire from custody, and removes it from the model. Any call may remove spent mail.
-    pub(super) fn check_expiry(&mut self, mail: HeldMail, wall: WallMs) -> Result<(), String> {
+    /// Checks that a mail may expire from custody, and removes it from the model. Any call may do that.
+    pub(super) fn check_expiry(&mut self, node: NodeId, mail: HeldMail, now: &Now<'_>) -> Result<(), String> {
+        let wall = self.wall(node, now);
         if !self.contents.custody.contains(&mail) {
             return Err("expired a mail that it should not have had in custody".to_owned());
         }
         if wall <= mail.spent {
             return Err(format!("expired a mail at {wall} that is needed until {}", mail.spent));
         }
+        let limit = now.plan.config.options.custody_entries.get().min(MAX_CUSTODY_ENTRIES);
+        let needs_room = |call: &Call| {
+            let is_new_mail = call.introducer == Some(Introducer::Inbox) && call.wall <= call.spent;
+            call.has_restarted_stream || (is_new_mail && call.mails_before >= limit)
+        };
+        if !self.call.as_ref().is_some_and(needs_room) && !self.may_remove(node, mail.spent, now) {
+            return Err(format!("expired a mail at {wall} during its retention, although it had room"));
+        }
         self.write(Write::Custody { mail, is_held: false });
         Ok(())
     }
 
     /// Spent mail must not take the room of new mail.
-    fn check_no_spent_mail_remains(&self, call: &Call) -> Result<(), String> {
+    fn check_no_spent_mail_remains(
+        &self,
+        call: &Call,
+        decision: Decision,
+        now: &Now<'_>,
+    ) -> Result<(), String> {
         if call.introducer == Some(Introducer::Inbox)
             && let Some(mail) = self.contents.custody.first()
             && mail.spent < call.wall
+            && (decision == (Decision::Refused { reason: CUSTODY_FULL })
+                || self.retention.is_overdue(mail.spent, call.wall, now))
         {
             return Err(format!("kept a mail in custody at {} that expired at {}", call.wall, mail.spent));
         }
@@ -168,13 +210,12 @@ impl Model {
         {
             return Ruling::Refused(FORGOTTEN);
         }
-        // If the transaction's own stream is spent, the engine retires it first, however many others are
-        // spent. Such a stream therefore counts as absent.
+        // A spent stream counts as absent.
         let existing =
             self.contents.receivers.get(&record).copied().filter(|stream| call.wall <= stream.spent);
         if existing.is_some() {
             self.dependencies.require(self.transition, record);
-        } else if let Some(limit) = self.exceeded_limit(introducer, call.wall, now) {
+        } else if let Some(limit) = self.exceeded_limit(record, introducer, now) {
             // There would be room if the newest stream were rolled back, so the refusal depends on its
             // record.
             self.depend_on_size(Table::Receiver);
@@ -206,7 +247,15 @@ impl Model {
     /// Starts the stream as `admitted`, or extends it. An existing stream keeps its introducer.
     fn start_or_extend_stream(&mut self, record: RecordName, existing: Option<Receiver>, admitted: Receiver) {
         let stream = match existing {
-            None => admitted,
+            // A spent stream that is not retired yet leaves its window to the new one.
+            None => match self.contents.receivers.get(&record) {
+                Some(spent) => Receiver {
+                    issued: spent.issued.max(admitted.issued),
+                    high: spent.high.max(admitted.high),
+                    ..admitted
+                },
+                None => admitted,
+            },
             Some(Receiver { introducer, spent, issued, high }) => Receiver {
                 introducer,
                 spent: spent.max(admitted.spent),
@@ -217,11 +266,21 @@ impl Model {
         self.write(Write::Receiver(record, Some(stream)));
     }
 
-    fn exceeded_limit(&self, introducer: Introducer, wall: WallMs, now: &Now<'_>) -> Option<CapacityLimit> {
-        if self.is_full(self.contents.receivers.len(), now) {
+    /// Spent streams must give way to a new one.
+    fn exceeded_limit(
+        &self,
+        record: RecordName,
+        introducer: Introducer,
+        now: &Now<'_>,
+    ) -> Option<CapacityLimit> {
+        let others =
+            self.contents.receivers.len() - usize::from(self.contents.receivers.contains_key(&record));
+        let can_retire_more =
+            self.retirements < MIN_RETIREMENTS && self.contents.spent_streams().next().is_some();
+        if self.is_full(others, now) && !can_retire_more {
             return Some(CapacityLimit::Table { capacity: now.plan.config.stream_capacity as usize });
         }
-        shares::exceeded(&self.contents, introducer, wall, &now.limits)
+        shares::exceeded_by(&self.contents.charged, introducer, &now.limits)
     }
 
     /// The ruling if custody decides the admission of this mail. Returns `None` if the mail is new and fits
