@@ -231,7 +231,7 @@ pub fn read_contents<'a>(
         let leftovers =
             if listing.has_journal_marker { listing.records.len() + listing.markers.len() } else { 0 };
         let contents = StoreContents {
-            scan: to_scan(&records),
+            scan: Scan { watermark: listing.watermark.wanted, ..to_scan(&records) },
             file_bytes: records.iter().map(|(name, entry)| (*name, entry.encoded_length() as u64)).collect(),
             temporaries: listing.temporaries.len() + leftovers,
             ..StoreContents::default()

@@ -8,7 +8,7 @@ use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
 use groundhog_engine::internal::guard::record::journal_schema;
 use groundhog_engine::internal::store::WATERMARK_PREFIX;
-use groundhog_engine::internal::store::inspect::{Cleared, StoreContents, clear, read_contents};
+use groundhog_engine::internal::store::inspect::{self, Cleared, StoreContents, clear, read_contents};
 use groundhog_engine::internal::store::journal::{self, JournalContents};
 use groundhog_engine::internal::store::name::{
     EXCESS_NOTE, EXCESS_NOTE_TEMPORARY, FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY,
@@ -123,6 +123,10 @@ pub fn read(path: &Path) -> Result<Store> {
 /// Removes one record and its marker.
 pub fn clear_record(path: &Path, name: RecordName) -> Result<Cleared> {
     with_host(path, NativeMachine::new, async |host| clear(&host, &DiskPath::root(), name).await)
+}
+
+pub fn clear_watermark(path: &Path) -> Result<()> {
+    with_host(path, NativeMachine::new, async |host| inspect::clear_watermark(&host, &DiskPath::root()).await)
 }
 
 /// Runs `work` on an engine host whose disk is the directory `path`. `open_machine` decides whether it may

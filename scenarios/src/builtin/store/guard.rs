@@ -3,6 +3,7 @@
 
 use super::describe;
 use super::directory::Store;
+use super::watermark::Times;
 use crate::error::Result;
 use crate::process::invocation::current_command_line;
 use crate::process::print::text::{self, width, wrapped};
@@ -50,13 +51,17 @@ pub fn has_peer(files: &StoreContents, name: &str) -> bool {
 pub fn list(store: &Store, is_json: bool) -> Exit {
     let files = store.contents();
     let records = inspect(files);
+    let times = Times::of(files);
     if is_json {
         let records: Vec<Value> = records.iter().map(|record| record_json(record, files)).collect();
-        text::json(&json!({ "protection": "guard", "records": records, "journal": journal_json(store) }));
+        text::json(
+            &json!({ "protection": "guard", "records": records, "journal": journal_json(store), "watermark": times.json() }),
+        );
     } else {
         records.iter().for_each(|record| text::out(&record_text(record, files)));
         text::out(&totals_line(&records, files));
         print_journal(store);
+        times.print();
     }
     Exit::Passed
 }
@@ -185,7 +190,7 @@ const fn effect(record: &Inspected, defect: Defect) -> &'static str {
 fn record_text(record: &Inspected, files: &StoreContents) -> String {
     let summary = match record.finding {
         Ok(Content::Lease(end)) => format!("lease     sequence numbers reserved up to {end}"),
-        Ok(Content::Peer(regime, highest)) => {
+        Ok(Content::Peer(regime, highest, _)) => {
             format!("peer      highest {highest}, {} counter", regime_name(regime))
         }
         Ok(_) => "other".to_owned(),
@@ -217,7 +222,7 @@ fn totals_line(records: &[Inspected], files: &StoreContents) -> String {
 fn record_json(record: &Inspected, files: &StoreContents) -> Value {
     let mut data = match record.finding {
         Ok(Content::Lease(end)) => json!({ "leased": end }),
-        Ok(Content::Peer(regime, highest)) => json!({ "high": highest, "regime": regime_name(regime) }),
+        Ok(Content::Peer(regime, highest, _)) => json!({ "high": highest, "regime": regime_name(regime) }),
         Ok(_) => json!({}),
         Err(defect) => {
             json!({ "bad": defect.id(), "why": defect.to_string(), "effect": effect(record, defect) })

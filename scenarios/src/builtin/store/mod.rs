@@ -1,4 +1,4 @@
-//! `groundhog store`: lists or checks the records of a real node's store, or clears one stream or peer. Only
+//! `groundhog store`: lists or checks the records of a real node's store, or clears one stream, one peer or the watermark. Only
 //! `clear --yes` writes, and never while a node holds the lock.
 //!
 //! This file holds the options and detects the kind of store. [`streams`] and [`guard`] each handle one kind.
@@ -7,6 +7,7 @@ mod describe;
 mod directory;
 mod guard;
 mod streams;
+mod watermark;
 
 pub use describe::{format_time, introducer_name};
 pub use guard::regime_name;
@@ -25,11 +26,11 @@ use std::path::{Path, PathBuf};
 /// The subcommands of `store`.
 #[derive(Subcommand)]
 pub enum StoreCommand {
-    /// List every record with its stream or peer, state and size.
+    /// List every record with its stream or peer, state and size, and the watermark.
     List(Inspect),
     /// Check that every record can be restored; exit with 1 if not.
     Check(Inspect),
-    /// Remove one stream's or peer's record and presence marker. The node must be stopped.
+    /// Remove one stream's or peer's record and presence marker, or the watermark. The node must be stopped.
     Clear(Clear),
 }
 
@@ -49,13 +50,15 @@ pub struct Inspect {
     groundhog store clear DIR 1f3a...\n  \
     groundhog store clear DIR 0x01ab... 0x77fe... application receiver --yes\n\n\
     In a guard's store, name a record, a peer or `lease`:\n\n  \
-    groundhog store clear DIR 0x01ab... --yes"
+    groundhog store clear DIR 0x01ab... --yes\n\n\
+    If a wrong clock has left a node refusing messages as `forgotten`:\n\n  \
+    groundhog store clear DIR watermark --yes"
 )]
 pub struct Clear {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// The record's file name, the stream's origin account, a guard's peer, or `lease`.
+    /// The record's file name, the stream's origin account, a guard's peer, `lease` or `watermark`.
     #[arg(value_name = "RECORD|ORIGIN")]
     first: String,
     /// The stream's destination account.
@@ -94,6 +97,11 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
     let store = directory::read(path)?;
     directory::warn_of_directories(path);
     let files = store.contents();
+    if let StoreCommand::Clear(Clear { first, destination: None, yes, .. }) = action
+        && first == watermark::NAME
+    {
+        return watermark::clear(files, path, *yes);
+    }
     if store.journal().is_some() || clears_guard_peer(action, files) || is_guard_store(files) {
         return run_on_guard_store(action, &store);
     }
@@ -102,7 +110,7 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
         text::err(format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
     }
     match action {
-        StoreCommand::List(arguments) => streams::list(arguments),
+        StoreCommand::List(arguments) => streams::list(arguments, &watermark::Times::of(files)),
         StoreCommand::Check(arguments) => streams::check(arguments),
         StoreCommand::Clear(arguments) => streams::clear(arguments),
     }

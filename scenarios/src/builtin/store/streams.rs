@@ -1,5 +1,6 @@
 //! `groundhog store list`, `check` and `clear` for a streams store.
 
+use super::watermark::Times;
 use super::{Clear, Inspect, describe, directory, parse_name};
 use crate::builtin::state::store_totals;
 use crate::error::Result;
@@ -30,15 +31,15 @@ fn recovered_stream(record: &Inspected) -> Option<StreamKey> {
 }
 
 /// Prints every record, and the totals.
-pub fn list(arguments: &Inspect) -> Result<Exit> {
+pub fn list(arguments: &Inspect, times: &Times) -> Result<Exit> {
     let inspection = directory::inspect_streams(&arguments.directory)?;
     if arguments.json {
-        text::json(
-            &json!({ "records": inspection.records.iter().map(describe::record_json).collect::<Vec<_>>() }),
-        );
+        let records = Vec::from_iter(inspection.records.iter().map(describe::record_json));
+        text::json(&json!({ "records": records, "watermark": times.json() }));
     } else {
         text::out(&listing(inspection.records.iter(), &inspection));
         text::out(&store_totals(inspection.records.iter().filter_map(|record| record.finding.as_ref().ok())));
+        times.print();
     }
     Ok(Exit::Passed)
 }
