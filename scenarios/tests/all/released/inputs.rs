@@ -2,9 +2,9 @@
 //! regression and minimal cases, `exec` programs and request files.
 
 use super::{
-    EIGHTH_RELEASE, ELEVENTH_RELEASE, FIFTH_RELEASE, FOURTEENTH_RELEASE, Fixtures, LATER_RELEASES,
-    NINTH_RELEASE, RELEASES_WITH_CASES, SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, TENTH_RELEASE,
-    THIRD_RELEASE, THIRTEENTH_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, ELEVENTH_RELEASE, FIFTEENTH_RELEASE, FIFTH_RELEASE, FOURTEENTH_RELEASE, Fixtures,
+    LATER_RELEASES, NINTH_RELEASE, RELEASES_WITH_CASES, SECOND_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE,
+    TENTH_RELEASE, THIRD_RELEASE, THIRTEENTH_RELEASE, assert_keeps,
 };
 use crate::common::{exit, groundhog_in, stderr, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
@@ -21,6 +21,7 @@ fn plans_of_every_protection_keep_their_values_and_pass() {
         ELEVENTH_RELEASE,
         THIRTEENTH_RELEASE,
         FOURTEENTH_RELEASE,
+        FIFTEENTH_RELEASE,
     ]);
     for fixtures in releases.map(Fixtures::copy_of) {
         let mut files = fixtures.files("plans");
@@ -190,4 +191,15 @@ fn a_minimal_case_still_loses_its_reply() {
     let fixtures = Fixtures::copy_of(FOURTEENTH_RELEASE);
     let failure = stdout(&fixtures.run(&format!("{replay} renumbers declares"), exit::FAILED));
     assert!(failure.contains("a reply was lost"), "{failure}");
+}
+
+#[test]
+fn a_scenario_with_flows_passes_and_cases_still_show_their_bugs() {
+    let fixtures = Fixtures::copy_of(FIFTEENTH_RELEASE);
+    fixtures.run("run scenarios/flows.toml", exit::SUCCESS);
+    for case in fixtures.files("cases") {
+        let shows =
+            fixtures.json(&case)["shows"].as_str().expect("a minimal case names its invariant").to_owned();
+        assert!(stdout(&fixtures.run(&format!("replay {case}"), exit::FAILED)).contains(&shows), "{case}");
+    }
 }

@@ -31,6 +31,7 @@ const ELEVENTH_RELEASE: &str = "8a16388c";
 const TWELFTH_RELEASE: &str = "a103f096";
 const THIRTEENTH_RELEASE: &str = "267cab6d";
 const FOURTEENTH_RELEASE: &str = "267d4564";
+const FIFTEENTH_RELEASE: &str = "4e919639";
 
 /// The releases that introduced or changed baselines, histories, shard folders or stores of files.
 const LATER_RELEASES: [&str; 3] = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];

@@ -5,10 +5,10 @@
 //! and remove a third peer.
 
 use super::{
-    EIGHTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures, LATER_RELEASES, NINTH_RELEASE,
-    SECOND_RELEASE, SEVENTH_RELEASE, THIRTEENTH_RELEASE, assert_keeps,
+    EIGHTH_RELEASE, FIFTEENTH_RELEASE, FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, Fixtures,
+    LATER_RELEASES, NINTH_RELEASE, SECOND_RELEASE, SEVENTH_RELEASE, THIRTEENTH_RELEASE, assert_keeps,
 };
-use crate::common::{exit, stdout_json};
+use crate::common::{exit, stdout, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
 use groundhog_engine::bugs::Bugs;
@@ -18,15 +18,20 @@ use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::{FileStore, StoreConfig};
+use groundhog_engine::streams::inbox::HeldMail;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::link_local::next_incarnation;
 use groundhog_engine::streams::message::MessageKind;
+use groundhog_engine::streams::node::{Application, Mail, Node};
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::streams::verify::{Verified, Verifier};
+use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::streams::{Arrival, Introducer, Streams, StreamsConfig};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::num::NonZeroU64;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 const WRITTEN_AT: WallMs = WallMs(1_798_164_987_000);
 
@@ -56,8 +61,7 @@ where
     let (finished, mut has_finished) = tokio::sync::oneshot::channel();
     let test = test(host.clone(), DiskPath::new(folder));
     host.spawn("test", test.map(|()| finished.send(()).expect("the receiver exists"))).expect("spawned");
-    // Runs the machine's tasks until none can continue.
-    machine.settle();
+    machine.pass(Duration::from_hours(24));
     assert!(has_finished.try_recv().is_ok(), "the test did not finish");
 }
 
@@ -120,6 +124,100 @@ fn streams_keep_their_windows_custody_and_leases() {
     assert_streams_are_restored(EIGHTH_RELEASE);
     // Its last open was killed while the note listed a range.
     assert_streams_are_restored(NINTH_RELEASE);
+    assert_streams_are_restored(FIFTEENTH_RELEASE);
+}
+
+/// Takes each mail as it is dispatched, and counts it.
+struct Taker(Node, AtomicUsize);
+
+impl Application<()> for Taker {
+    async fn dispatch(&self, (): &(), mail: &Verified, _: VerdictKind) {
+        self.0
+            .take_mail(mail.stream(), mail.transaction().sequence, mail.digest())
+            .await
+            .expect("it is in custody");
+        self.1.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn mail_in_custody_is_taken_once_although_it_has_an_older_digest() {
+    with_store(&Fixtures::copy_of(FIFTEENTH_RELEASE), "node/transaction-replay", |host, root| async move {
+        let config = StreamsConfig::new(NETWORK, signer(NODE_SEED).account());
+        let streams = Streams::open(&host, root, config).await.expect("it opens");
+        let taker = Taker(Node::new(streams, || signer(NODE_SEED)), AtomicUsize::new(0));
+        let message = transaction(Class::Application, 41);
+        let held = HeldMail::sign(message.payload().clone(), WRITTEN_AT, &signer(PEER_SEED), NETWORK, CRYPTO);
+        for _ in 0..2 {
+            taker
+                .0
+                .drain_inbox(vec![Mail::new(*message.digest(), held.encoded().clone(), ())], &taker, drop)
+                .await;
+        }
+        assert_eq!(taker.1.into_inner(), 1);
+    });
+}
+
+/// Each store has forgotten a message that was issued a minute before [`WRITTEN_AT`].
+#[test]
+fn a_watermark_still_refuses_what_was_forgotten() {
+    let fixtures = Fixtures::copy_of(FIFTEENTH_RELEASE);
+    let stamped = WallMs(WRITTEN_AT.0 - 60_000);
+    for store in ["node/transaction-replay", "node/guard", "node/journal"] {
+        let listed = stdout_json(&fixtures.run(&format!("store list {store} --json"), exit::SUCCESS));
+        assert_eq!(listed["watermark"]["issued_ms"], stamped.0 + 1, "{store}");
+    }
+    for store in ["node/guard", "node/journal"] {
+        with_store(&fixtures, store, |host, root| async move {
+            let guard = open_guard(&host, root).await;
+            let message = Message { from: Did([0xcc; 20]), sequence: Sequence(1), stamped, shown: None };
+            assert_eq!(guard.judge(message).await.expect_err("a replay").reason.id(), "forgotten");
+            assert_guard_is_restored(guard).await;
+        });
+    }
+}
+
+/// The watermark of each store is in the year 2100, and so is the timestamp of one record.
+#[test]
+fn one_command_lifts_a_watermark_that_lies_ahead_for_good() {
+    let fixtures = Fixtures::copy_of(FIFTEENTH_RELEASE);
+    for store in ["node/guard-ahead", "node/journal-ahead"] {
+        let listed = stdout(&fixtures.run(&format!("store list {store}"), exit::SUCCESS)).replace('\n', " ");
+        assert!(listed.contains("new messages are refused until 2100-01-01"), "{listed}");
+        assert!(listed.contains("1 record with timestamps ahead"), "{listed}");
+        let assert_verdicts = |expected: Result<(), &'static str>| {
+            with_store(&fixtures, store, |host, root| async move {
+                let guard = open_guard(&host, root).await;
+                for hour in 1..=3 {
+                    let message = Message {
+                        from: FIRST_GUARD_PEER,
+                        sequence: Sequence(hour),
+                        stamped: host.wall_now(),
+                        shown: None,
+                    };
+                    assert_eq!(
+                        guard.judge(message).await.map(drop).map_err(|refused| refused.reason.id()),
+                        expected
+                    );
+                    host.sleep(Duration::from_hours(2)).await;
+                }
+            });
+        };
+        fixtures.run(&format!("store clear {store} watermark"), exit::ERROR);
+        assert_verdicts(Err("forgotten"));
+        fixtures.run(&format!("store clear {store} watermark --yes"), exit::SUCCESS);
+        assert_verdicts(Ok(()));
+        fixtures.run(&format!("store clear {store} watermark --yes"), exit::ERROR);
+    }
+}
+
+async fn open_guard(host: &Host, root: DiskPath) -> Guard {
+    let opened = if root.as_str().contains("journal") {
+        Guard::open_journal(host, root, guard_config(), JournalOptions::default()).await
+    } else {
+        Guard::open(host, root, guard_config()).await
+    };
+    opened.expect("it opens")
 }
 
 #[test]
