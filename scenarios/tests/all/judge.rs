@@ -62,11 +62,11 @@ fn answers_keep_the_order_of_the_log_although_one_handler_is_slow() {
 
 #[test]
 fn a_clock_that_steps_back_is_reported_and_followed() {
-    // The id `a` expires at 11 s and is dropped at 12 s. Back at 10.5 s it is valid again, but may be a copy.
+    // The id `a` expires at 11 s and is retained at 12 s. Back at 10.5 s it is valid again, and known as a copy.
     let log =
         [submit(10_000, "a", 11, ""), submit(12_000, "b", 60, ""), submit(10_500, "a", 11, "")].concat();
     let output = judge(&["registry"], &log);
-    assert_eq!(answers(&output)[2], "line:3,verdict:forgotten,clock_stepped_back_ms:1500");
+    assert_eq!(answers(&output)[2], "line:3,verdict:already-received,clock_stepped_back_ms:1500");
     assert_eq!(output.status.code(), Some(exit::SUCCESS));
 }
 

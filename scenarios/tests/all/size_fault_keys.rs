@@ -59,7 +59,7 @@ const CASES: &str = "
     streams | adversaries.flood_wave_ms=3s | adversaries.parties=1 adversaries.flood_keys=1 adversaries.flood_every_us=1s adversaries.flood_waves=2 | adjusted
     streams | mail.away_ms=1h | mail.absences=1 mail.lifetime_ms=1d mail.origins=1 | adjusted
     streams | mail.mails=64 | mail.absences=1 mail.lifetime_ms=1d | adjusted
-    streams | mail.take_after_us=1,3s | mail.absences=1 mail.lifetime_ms=1d mail.origins=1 mail.drain_every_ms=100 | mail-in-custody rises
+    streams | mail.take_after_us=1,3s | mail.absences=2 mail.lifetime_ms=1d mail.origins=1 mail.drain_every_ms=100 | mail-in-custody rises
     streams | mail.flood_mails=1,9 | mail.floods=1 mail.lifetime_ms=1d | mail.held rises
     streams | store.stopped_us=1h | store.records_removed=1 load.bursts=9 load.target=any | adjusted
     streams | ring.away_ms=1h | ring.successors=1 ring.leaves=1 | adjusted";

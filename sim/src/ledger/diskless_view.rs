@@ -3,10 +3,10 @@
 use super::view::{RecordImage, StoreUse, View};
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::RecordName;
-use groundhog_engine::units::MonotonicNs;
+use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::any::Any;
 
-/// Every node publishes `state`, and has an empty disk and an exact monotonic clock.
+/// Every node publishes `state`, and has an empty disk and exact clocks.
 pub(crate) struct DisklessView<State> {
     pub state: State,
 }
@@ -30,6 +30,9 @@ impl<State: Clone + 'static> View for DisklessView<State> {
     }
     fn published_state(&self, _: NodeId) -> Option<Box<dyn Any>> {
         Some(Box::new(self.state.clone()))
+    }
+    fn wall_clock(&self, _: NodeId, now: SimTime) -> Option<WallMs> {
+        Some(WallMs(now.0 / 1_000_000))
     }
     fn monotonic_clock(&self, _: NodeId, now: SimTime) -> Option<MonotonicNs> {
         Some(MonotonicNs(now.0))

@@ -23,7 +23,10 @@ const SPENT_US: u64 = 3_400_000;
 fn retirement_plan(disk: DiskProfile) -> Plan {
     let mut plan = idle_plan(2);
     plan.profile.disk = disk;
-    plan.config.change(|config: &mut Config| config.transaction_lifetime_ms = 200);
+    plan.config.change(|config: &mut Config| {
+        config.transaction_lifetime_ms = 200;
+        config.retention_ms = 0;
+    });
     for (id, class) in (0..).zip(Class::ALL) {
         let first = burst(1, class).at_us(50_000).copies(2).copy_every_us(SPENT_US).with_id(id);
         plan.actions.push(first);

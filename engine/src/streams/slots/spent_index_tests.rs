@@ -83,7 +83,7 @@ fn apply(step: Step, index: &mut SpentIndex, model: &mut Model) {
         // A spent time that moves back, as in an undo, must be indexed at once.
         Some(entry) if spent < entry.indexed => {
             index.move_stream(entry.indexed, spent, stream(number));
-            model.insert(number, ModelStream { spent, indexed: spent, ..entry });
+            model.insert(number, ModelStream { spent, indexed: spent });
         }
         // Any other change leaves the index out of date.
         Some(entry) => {

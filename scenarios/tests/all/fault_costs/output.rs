@@ -69,7 +69,7 @@ fn the_starter_shows_each_of_its_faults_on_each_profile() {
             assert!(effect_column(&summary, column)[&format!("effect-of-{kind}")] > 0, "{kind} on {profile}");
         }
     }
-    let hasty = groundhog(&["run", "starter", "--profile", "laptop-ssd", "--set", "mail.drain_every_ms=100"]);
+    let hasty = groundhog(&["run", "starter", "--profile", "laptop-ssd", "--set", "mail.drain_every_ms=20"]);
     assert!(single_spaced(&stdout(&hasty)).contains("adjusted custody stalls 1 -> 0"), "{}", stdout(&hasty));
 }
 

@@ -104,7 +104,7 @@ fn the_headline_names_a_node_that_a_long_error_has_put_out_of_service() {
     let text =
         Scripted::new("protection = 'guard'", &entries).assert("run test.toml", exit::SUCCESS, "PASSED");
     let text = Vec::from_iter(text.split_whitespace()).join(" ");
-    assert!(text.contains("but n0 was out of service for some senders until 36"), "{text}");
+    assert!(text.contains("but node 0 was out of service for some senders until 36"), "{text}");
     assert!(text.contains("days after the clock step") && !text.contains("every node recovered"), "{text}");
 }
 

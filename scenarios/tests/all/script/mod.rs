@@ -163,16 +163,22 @@ fn a_missed_custody_stall_is_explained_by_what_happened_to_its_mail() {
     const STALL: &str = "do = 'custody-stall', at_us = '1s', node = 2";
     // A run must deliver something to pass.
     const OTHER_SEND: &str = "do = 'send', at_us = '100ms', node = 0, to = 3";
-    for (entry, expected) in [
-        ("do = 'clock-offset', node = 1, offset_ms = '10s'", "was refused for its timestamps"),
-        ("do = 'clock-offset', node = [0, 1, 3], offset_ms = '1h'", "holder was ahead"),
+    for (entry, command, expected) in [
+        (
+            "do = 'clock-offset', node = 1, offset_ms = '10s'",
+            "run test.toml",
+            "was refused for its timestamps",
+        ),
+        ("do = 'clock-offset', node = [0, 1, 3], offset_ms = '1h'", "run test.toml", "holder was ahead"),
         (
             "do = 'send', at_us = '1.39s', node = 0, to = 2, count = 200, every_us = '200us'",
+            // Only a pass that is this slow lets the messages overtake its mail.
+            "run test.toml --bug drain-waits-for-each-mail",
             "displaced the mail",
         ),
     ] {
         Scripted::new("config.quota_messages_per_s = 0", &[OTHER_SEND, STALL, entry]).assert(
-            "run test.toml",
+            command,
             exit::SUCCESS,
             expected,
         );

@@ -27,7 +27,7 @@ pub(super) async fn run(observed: Arc<ObservedGuard>) -> Visit {
     let sequences = AtomicU64::new(1);
     let send = || send(&observed, Sequence(sequences.fetch_add(1, Ordering::Relaxed)));
     let visit = send().await;
-    if visit.has_leftovers() { outlast(&observed.peer.host(), RETENTION_MS, send).await } else { visit }
+    if visit.has_leftovers() { outlast(observed.peer.host(), RETENTION_MS, send).await } else { visit }
 }
 
 async fn send(observed: &ObservedGuard, sequence: Sequence) -> Visit {

@@ -94,7 +94,7 @@ impl Harness {
                 self.node.state = Some(Call {
                     provenance: Provenance { message: None, signer: peer, is_forged: false },
                     sequence,
-                    stamped: WallMs(0),
+                    stamped: WallMs(self.now.0 / 1_000_000),
                     connection: Connection { peer, shown: None },
                     processed_at: SimTime(0),
                 });

@@ -19,7 +19,7 @@ impl Visited {
         let rounds = AtomicU8::new(0);
         let submit = || self.submit_to_each(rounds.fetch_add(1, Ordering::Relaxed));
         let visit = submit().await;
-        if visit.has_leftovers() { outlast(&self.peer.host(), RETENTION_MS, submit).await } else { visit }
+        if visit.has_leftovers() { outlast(self.peer.host(), RETENTION_MS, submit).await } else { visit }
     }
 
     /// The visitor has submitted `earlier` messages to each registry before.

@@ -81,14 +81,14 @@ fn the_lifetime_is_checked_before_authentication() {
 }
 
 #[test]
-fn an_expired_id_is_reported_and_stored_only_while_its_handler_runs() {
+fn an_expired_id_is_reported_and_retained() {
     let finished = [call(10, admitted_at(0), StoredIds(1)), call(10, ended(Some(Ok(()))), StoredIds(1))];
     // The next message arrives one second after message 10 has expired.
     let next = |stored_ids| call(20, admitted_at(11), stored_ids);
-    // If the handler has ended, id 10 must be reported and removed.
-    check_after(&finished, next(StoredIds(1)), &[10]).unwrap();
-    check_after(&finished, next(StoredIds(1)), &[]).unwrap_err();
-    check_after(&finished, next(StoredIds(2)), &[10]).unwrap_err();
+    // If the handler has ended, id 10 must be reported, and stay for its retention.
+    check_after(&finished, next(StoredIds(2)), &[10]).unwrap();
+    check_after(&finished, next(StoredIds(2)), &[]).unwrap_err();
+    check_after(&finished, next(StoredIds(1)), &[10]).unwrap_err();
     // If the handler still runs, the id must stay in memory.
     let still_running = &finished[..1];
     check_after(still_running, next(StoredIds(2)), &[10]).unwrap();
@@ -145,10 +145,10 @@ fn a_submission_waits_for_no_other() {
 }
 
 #[test]
-fn the_end_of_a_handler_may_remove_only_expired_ids() {
+fn the_end_of_a_handler_may_report_only_expired_ids() {
     let history = [call(10, admitted_at(0), StoredIds(1))];
     for (ended_s, is_allowed) in [(10, false), (11, true)] {
-        let end = call(10, Step::Ended { handler: None, returned: None, ended_s }, StoredIds(0));
+        let end = call(10, Step::Ended { handler: None, returned: None, ended_s }, StoredIds(1));
         assert_eq!(check_after(&history, end, &[10]).is_ok(), is_allowed);
     }
 }

@@ -42,9 +42,10 @@ fn reserve_within_lease(ledger: &mut Ledger, transition: u64, sequence: u64) {
     ledger.engine_reported(RECEIVER, reservation.report());
 }
 
-/// The receiver has opened an empty store.
+/// The receiver has opened an empty store, and retains nothing that is spent.
 fn opened(self_share: u32) -> Ledger {
     let mut ledger = Ledger::configured(Tables::ID, |config| {
+        config.retention_ms = 0;
         config.slots = Some(SlotLimits { self_share, ..config.slot_limits() })
     });
     ledger.opened_empty_store(RECEIVER, BatchNumber(1));

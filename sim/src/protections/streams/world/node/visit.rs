@@ -24,7 +24,7 @@ pub(super) async fn run(process: Arc<Process>) -> Visit {
     let sequences = AtomicU64::new(0);
     let send = || send_until_swept(&process, began, &sequences);
     let visit = send().await;
-    if visit.has_leftovers() { outlast(&host, process.plan.config.retention_ms, send).await } else { visit }
+    if visit.has_leftovers() { outlast(host, process.plan.config.retention_ms, send).await } else { visit }
 }
 
 /// Sends enough messages to retire every stream, and counts what remains of that which had expired at `began`.
