@@ -25,7 +25,7 @@ pub struct Mail<Tag> {
 }
 
 impl<Tag> Mail<Tag> {
-    /// Creates a mail from an encoded [`HeldMail`] and the digest that the carrier stores it under.
+    /// Creates a mail from an encoded [`HeldMail`](crate::streams::inbox::HeldMail) and its digest at the carrier.
     pub const fn new(digest: Digest, bytes: Bytes, tag: Tag) -> Self {
         Self { digest, bytes, tag }
     }
