@@ -293,8 +293,8 @@ pub trait Protection: Send + Sync + 'static {
     /// Called at the end of the work, to record final events.
     fn over(&self, _world: &mut World) {}
 
-    /// Called last, after any retries.
-    fn stop_processes(&self, _world: &mut World) {}
+    /// Called last, after any retries, with the violations of the run.
+    fn stop_processes(&self, _world: &mut World, _violations: &[crate::outcome::Violation]) {}
 }
 
 /// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.

@@ -7,6 +7,7 @@
 
 mod options;
 mod scenarios;
+mod supervisor;
 
 use crate::error::Result;
 use crate::process::external;
@@ -163,9 +164,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     if !names_external_program() {
         return Ok(());
     }
-    if matches.subcommand_name() == Some("size") {
-        text::err(format_args!("note: {CPU_ASSUMPTION}\n"));
-    }
+    let is_sizing = matches.subcommand_name() == Some("size");
     let has_default_seeds = matches
         .subcommand_matches("exec")
         .is_some_and(|exec| exec.value_source("seeds") == Some(ValueSource::DefaultValue));
@@ -178,6 +177,12 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
         matches = inner;
     }
     let options = ProgramOptions::from_arg_matches(matches)?;
+    if !options.unconfined {
+        supervisor::delegate_if_needed().map_err(SetupError::Confinement)?;
+    }
+    if is_sizing {
+        text::err(format_args!("note: {CPU_ASSUMPTION}\n"));
+    }
     // Store the options for the printed commands that reproduce a failure, and for child processes.
     external::record(options.to_arguments());
     external::note_missing_variables();

@@ -23,7 +23,7 @@ pub struct ProgramOptions {
     pub no_trace: bool,
     /// Let the program change your files and use your network, if this system cannot confine it
     #[arg(long)]
-    unconfined: bool,
+    pub unconfined: bool,
     /// Let the program see the machine's clocks instead of its node's simulated ones
     #[arg(long)]
     real_clock: bool,

@@ -38,6 +38,8 @@ pub struct Session {
     /// Its standard error when it last exited, unless it has become ready since.
     pub(super) exit_log: Option<Vec<String>>,
     pub(super) census: Census,
+    /// The first call that confinement has refused in a boot that has ended.
+    refusal: Option<String>,
 }
 
 pub fn of(world: &World, node: NodeId) -> Part<Session> {
@@ -82,8 +84,16 @@ impl Session {
         self.process.as_mut().map(Process::stderr).unwrap_or_default()
     }
 
-    /// Appends standard error to the reason for aborting a run.
-    pub fn append_stderr(&mut self, cause: String) -> String {
+    /// Describes the first call that confinement has refused without ending the run.
+    pub fn refusal(&self) -> Option<String> {
+        self.refusal.clone().or_else(|| self.process.as_ref()?.refusal())
+    }
+
+    /// Appends any refused call and standard error to the reason for aborting a run.
+    pub fn append_stderr(&mut self, mut cause: String) -> String {
+        if let Some(refusal) = self.refusal() {
+            cause = format!("{refusal}. After that, {cause}");
+        }
         join_abort_reason(&cause, &self.stderr())
     }
 
@@ -92,6 +102,7 @@ impl Session {
         self.unsaved_change = self.process.as_ref().and_then(Process::unsaved_change);
         let verified =
             self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.append_stderr(cause));
+        self.refusal = self.refusal();
         self.process = None;
         self.census.is_short = false;
         verified

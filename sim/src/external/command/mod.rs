@@ -12,7 +12,7 @@ pub(super) mod settings;
 use crate::external::files::image::Image;
 use crate::external::files::trace;
 use crate::external::preload::{clock, library};
-use crate::external::system::confinement::{Confinement, SHARED_MEMORY};
+use crate::external::system::confinement::{Allowed, Confinement};
 use crate::external::system::port::{self, Ports};
 use crate::external::system::user::User;
 use crate::external::system::workspace;
@@ -230,14 +230,6 @@ impl ExternalProgram {
     }
 
     fn confine(&self, workspace: &Path) -> Result<(), SetupError> {
-        let allowed =
-            Vec::from_iter(self.allowed.iter().flat_map(absolute).filter_map(|path| resolve_links(&path)));
-        if let Some(path) = allowed.iter().find(|path| Path::new(SHARED_MEMORY).starts_with(path)) {
-            return Err(SetupError::Allowed(
-                path.clone(),
-                "each boot has its own /dev/shm, so name a narrower path",
-            ));
-        }
         let is_address = |path: &&PathBuf| {
             let port =
                 path.to_str().and_then(|text| text.rsplit_once(':')).map(|(_, port)| port.parse::<u16>());
@@ -249,15 +241,10 @@ impl ExternalProgram {
                 "expected a path; start a server with --server instead",
             ));
         }
+        let paths = self.allowed.iter().flat_map(absolute).filter_map(|path| resolve_links(&path));
+        let allowed = Allowed::new(paths.collect()).map_err(|(path, reason)| SetupError::Allowed(path, reason))?;
         let files = vec![(library::confined_path(), library::CODE)];
-        let confinement =
-            Confinement::start(workspace, allowed.clone(), files).map_err(SetupError::Confinement)?;
-        match allowed.into_iter().find(|path| !path.exists() && !confinement.can_create(path)) {
-            Some(path) => {
-                Err(SetupError::Allowed(path, "the program cannot create it there, so create it first"))
-            }
-            None => Ok(()),
-        }
+        Confinement::start(workspace, allowed, files).map_err(SetupError::Confinement)
     }
 
     /// The installed program, if any.

@@ -178,7 +178,7 @@ impl Process {
     /// Notes that it is ready. A file that it has created outside its directory must be gone by now.
     pub fn finish_starting(&mut self) -> Result<(), String> {
         self.is_starting = false;
-        self.output.check_outside_files_removed()
+        self.output.check_outside_use_ended()
     }
 
     /// Stops waiting until it is asleep after an answer, if only its deadlines required that.
@@ -288,7 +288,7 @@ impl Process {
             workspace::check_free_space()?;
         }
         if !self.is_starting || !matches!(end, TurnEnd::Asleep) {
-            self.output.check_outside_files_removed()?;
+            self.output.check_outside_use_ended()?;
         }
         // What a program does after its answer reaches the disk in its next turn, so a crash can lose it.
         let defers_rest = !lines.is_empty() && !self.output.is_log() && matches!(end, TurnEnd::Asleep);
@@ -380,6 +380,11 @@ impl Process {
     pub fn verify(&mut self) -> Result<(), String> {
         self.output.verify(&mut self.threads)?;
         if self.unanswered == 0 { self.output.check_no_extra_output() } else { Ok(()) }
+    }
+
+    /// Describes the first call that confinement has refused without ending the run.
+    pub fn refusal(&self) -> Option<String> {
+        self.output.recorder.as_ref()?.refusal.clone()
     }
 
     /// Its processes when it last fell asleep.

@@ -83,9 +83,9 @@ impl ProcessOutput {
         Ok(batch)
     }
 
-    /// Fails if a file that the program has created outside its directory still exists.
-    pub fn check_outside_files_removed(&self) -> Result<(), String> {
-        self.recorder.as_ref().map_or(Ok(()), Recorder::check_outside_files_removed)
+    /// See [`Recorder::check_outside_use_ended`].
+    pub fn check_outside_use_ended(&mut self) -> Result<(), String> {
+        self.recorder.as_mut().map_or(Ok(()), Recorder::check_outside_use_ended)
     }
 
     /// The ports of servers that the program has tried to connect to since the previous call.

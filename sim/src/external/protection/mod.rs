@@ -24,6 +24,7 @@ use crate::external::protocol::{NUMBER_BITS, wire};
 use crate::external::work::{self, WorkFault};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
+use crate::outcome::Violation;
 use crate::plan::keys::program::{EXEC, ExecKeys, ServerKeys};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Fault, FaultDescription, FaultKind, NodePlan, PlanError, Scenario, When};
@@ -244,10 +245,16 @@ impl Protection for Supervised {
         Part::of(world).with(|later| *later = Some(check));
     }
 
-    fn stop_processes(&self, world: &mut World) {
+    fn stop_processes(&self, world: &mut World, violations: &[Violation]) {
         let stop = |node: &NodePlan| sessions::of(world, node.id).with(Session::stop);
         if let Err(cause) = world.plan.nodes.iter().try_for_each(stop) {
             world.abort(cause);
+        }
+        let refusal = |node: &NodePlan| sessions::of(world, node.id).with(|session| session.refusal());
+        if let Some(Violation { invariant, .. }) = violations.first()
+            && let Some(refusal) = world.plan.nodes.iter().find_map(refusal)
+        {
+            world.abort(format!("{refusal}. That may be why the run violated {invariant}"));
         }
     }
 

@@ -151,9 +151,6 @@ pub fn shut_down() {
     if let Some(workspace) = guard.take() {
         workspace.trees.iter().copied().for_each(ProcessTree::kill);
         workspace.claimed.iter().for_each(SharedObject::remove);
-        if let Some(Err(error)) = Confinement::active().map(Confinement::finish) {
-            eprintln!("error: cannot create a path of --allow: {error}");
-        }
     }
 }
 

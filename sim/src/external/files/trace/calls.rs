@@ -56,13 +56,17 @@ pub enum Class {
     Compared,
     /// Harmless, because strace makes it fail with `ENOSYS`.
     Refused,
+    /// Harmless, because each boot gets new files. It is traced only because confinement can refuse it.
+    Metadata,
+    /// Harmless, and traced for the same reason.
+    Signal,
     /// Not traced, because it cannot make state survive a simulated crash.
     Harmless,
 }
 
 /// The names of the calls in each class.
 pub const CALLS: &[(Class, &[&str])] = {
-    use Class::{Compared, Harmless, Incomplete, Modelled, Refused};
+    use Class::{Compared, Harmless, Incomplete, Metadata, Modelled, Refused, Signal};
     use Condition::{Always, Changes};
     use Subject::{Descriptor, Path, PathAt};
     &[
@@ -94,9 +98,11 @@ pub const CALLS: &[(Class, &[&str])] = {
         (Compared, &["ioctl", "mprotect", "pkey_mprotect", "madvise", "remap_file_pages"]),
         // Asynchronous I/O would bypass the trace. Runtimes fall back to ordinary calls.
         (Refused, &["io_uring_setup", "io_setup"]),
-        // Each boot gets new files, without the metadata and locks of the old ones.
-        (Harmless, &["chmod", "fchmod", "fchmodat", "fchmodat2", "chown", "fchown", "lchown", "fchownat"]),
-        (Harmless, &["utime", "utimes", "futimesat", "utimensat", "file_setattr", "flock"]),
+        (Metadata, &["chmod", "fchmod", "fchmodat", "fchmodat2", "chown", "fchown", "lchown", "fchownat"]),
+        (Metadata, &["utime", "utimes", "futimesat", "utimensat"]),
+        (Signal, &["kill", "pidfd_send_signal"]),
+        // Each boot gets new files, without the attributes and locks of the old ones.
+        (Harmless, &["file_setattr", "flock"]),
         (Harmless, &["removexattr", "lremovexattr", "fremovexattr", "removexattrat"]),
         // These can start write-back but never make anything durable.
         (Harmless, &["munmap", "fadvise64"]),

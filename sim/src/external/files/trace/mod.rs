@@ -2,8 +2,8 @@
 //!
 //! [`calls`] lists the system calls to trace, and [`parse`] reads each line that strace prints. [`tasks`] and
 //! [`memory`] reconstruct the kernel state that the lines leave implicit. The [`Recorder`] then turns each
-//! call into file operations. Its handlers are in `open`, `writes`, `mmap`, `flushes`, `names`, `sockets` and
-//! `outside`, and `answers` follows the standard output.
+//! call into file operations. Its handlers are in `open`, `writes`, `mmap`, `flushes`, `names`, `sockets`,
+//! `outside` and `refusals`, and `answers` follows the standard output.
 
 mod address;
 mod answers;
@@ -16,6 +16,7 @@ mod open;
 mod outside;
 mod parse;
 mod recorder;
+mod refusals;
 mod sockets;
 mod tasks;
 #[cfg(test)]

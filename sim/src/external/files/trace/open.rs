@@ -8,6 +8,8 @@ use super::Recorder;
 use super::parse::{Call, Target, Value};
 use super::tasks::{Access, OpenFile, Task};
 use crate::external::files::operation::{Operation, UNNAMED};
+use std::os::unix::fs::FileTypeExt;
+use std::path::Path;
 use std::sync::Arc;
 
 /// What the flags of an `open` ask for.
@@ -37,6 +39,10 @@ impl OpenFlags {
             is_unnamed: call.has_flag("O_TMPFILE") || call.has_flag("__O_TMPFILE"),
         }
     }
+}
+
+fn is_named_pipe(path: &Path) -> bool {
+    path.is_absolute() && path.metadata().is_ok_and(|metadata| metadata.file_type().is_fifo())
 }
 
 impl Recorder {
@@ -85,6 +91,8 @@ impl Recorder {
             self.check_creation(&target.path)?;
         } else if flags.access == Access::Write || flags.truncates {
             self.check_change(&target.path)?;
+        } else if flags.access == Access::Read && is_named_pipe(&target.path) {
+            self.check_special_read(&target.path)?;
         }
         Ok(None)
     }

@@ -9,13 +9,10 @@
 //! same turn. PHP does that with a lock file, whose random name `--allow` could not give.
 
 use super::Recorder;
-use super::calls::{Class, Model};
 use super::parse::Call;
-use super::tasks::Task;
 use crate::external::system::confinement::{Confinement, STATELESS};
 use crate::external::system::file_name;
 use crate::external::system::shared_memory::SharedObject;
-use rustix::fs::{Access, access};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -46,6 +43,12 @@ impl AllowedPaths {
     /// Whether the path is at or below a listed one. `STATELESS` and `CACHES` do not count.
     pub(super) fn is_listed(&self, path: &Path) -> bool {
         self.listed.iter().chain(&self.provided).any(|allowed| path.starts_with(allowed))
+    }
+
+    /// Whether the path is allowed only because of `--allow`.
+    pub(super) fn is_given(&self, path: &Path) -> bool {
+        let is_below = |paths: &[PathBuf]| paths.iter().any(|allowed| path.starts_with(allowed));
+        is_below(&self.listed) && !is_below(&self.provided)
     }
 
     /// Fails if any program has changed another path in an overlay. This needs no trace.
@@ -80,10 +83,6 @@ pub fn outside_server_warning() -> Option<String> {
     ))
 }
 
-fn is_writable(path: &Path) -> bool {
-    access(path, Access::WRITE_OK).is_ok()
-}
-
 fn writes_outside(path: &Path) -> String {
     format!(
         "the program writes to {}, outside its working directory, where crashes cannot be simulated; \
@@ -99,8 +98,7 @@ impl Recorder {
 
     /// Checks a change to a path that is not on the node's disk.
     pub(super) fn check_change(&self, path: &Path) -> Result<(), String> {
-        let is_below = |paths: &[PathBuf]| paths.iter().any(|allowed| path.starts_with(allowed));
-        if is_below(&self.allowed.listed) && !is_below(&self.allowed.provided) {
+        if self.allowed.is_given(path) {
             ALLOWED_WRITE.get_or_init(|| file_name::encode(path));
         }
         // Pipes and other anonymous files have no absolute path.
@@ -133,36 +131,22 @@ impl Recorder {
         Ok(())
     }
 
-    /// Checks a call that a mount has refused. It counts as a change if it could otherwise have succeeded.
-    pub(super) fn check_refused(&self, class: Class, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        // The last path of a call is its destination.
-        for index in (0..call.arguments.len()).rev().filter(|index| call.argument(*index).text.contains('"'))
-        {
-            let follows_descriptor = index > 0 && call.name != "bind";
-            let path =
-                if follows_descriptor { task.path_at(call, index - 1)? } else { task.path(call, index)? };
-            let is_possible = (path.exists() || class != Class::Modelled(Model::Remove))
-                && (is_writable(&path) || path.parent().is_some_and(is_writable));
-            if is_possible && self.path_on_disk(&path).is_none() {
-                self.check_change(&path)?;
-            }
+    /// Checks that the program may read a device or a named pipe outside its disk, which consumes what it reads.
+    pub(super) fn check_special_read(&self, path: &Path) -> Result<(), String> {
+        if self.allowed.contains(path) || self.has_created(path) || self.path_on_disk(path).is_some() {
+            return Ok(());
         }
-        Ok(())
+        Err(format!(
+            "the program reads {}, a named pipe or a device outside its working directory; if it may take data from \
+             there, pass the path to --allow",
+            file_name::encode(path)
+        ))
     }
 
-    /// Checks an `open` that was denied, which Landlock does for writing to a device or a named pipe.
-    pub(super) fn check_denied(&self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        let path = if call.name.starts_with("openat") { task.path_at(call, 0)? } else { task.path(call, 0)? };
-        let is_special = path.exists() && !path.is_file() && !path.is_dir();
-        if is_special && !call.has_flag("O_RDONLY") && is_writable(&path) {
-            self.check_change(&path)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Fails if a file that the program has created outside its directory still exists.
-    pub fn check_outside_files_removed(&self) -> Result<(), String> {
+    /// Fails if a file that the program has created outside its directory still exists, or if it has tried a port
+    /// that it has not bound since.
+    pub fn check_outside_use_ended(&mut self) -> Result<(), String> {
+        self.sockets.confirm_refused_ports()?;
         self.outside_files.first().map_or(Ok(()), |path| Err(writes_outside(path)))
     }
 

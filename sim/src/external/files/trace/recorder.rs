@@ -27,10 +27,6 @@ use std::sync::Weak;
 /// Errors that come from the real file system. The simulated disk would not have returned them.
 const REAL_DISK_ERRORS: [&str; 2] = ["ENOSPC", "EDQUOT"];
 
-/// How a read-only mount, the boundary of a mount and an overlay refuse a change. An overlay can be full, or unable to
-/// copy what another user or group owns.
-const MOUNT_ERRORS: [&str; 4] = ["EROFS", "EXDEV", "ENOSPC", "EOVERFLOW"];
-
 const STDIN: u64 = 0;
 
 /// The file operations between two answers.
@@ -82,6 +78,8 @@ pub struct Recorder {
     pub(super) allowed: AllowedPaths,
     /// The other paths outside it that the program has created, and must remove again, oldest first.
     pub(super) outside_files: Vec<PathBuf>,
+    /// Describes the first [refusal](super::refusals).
+    pub refusal: Option<String>,
     /// The contents of the node's disk, according to the trace so far.
     pub(super) directory: Directory,
     /// The files that the program can change through memory, without a system call.
@@ -116,6 +114,7 @@ impl Recorder {
             stdout,
             allowed,
             outside_files: Vec::new(),
+            refusal: None,
             directory,
             mappings: Mappings::default(),
             sockets: Sockets::new(ports),
@@ -184,18 +183,13 @@ impl Recorder {
         }
         // The effects of a call count only when it ends.
         let Some(result) = call.result else { return Ok(()) };
-        if class != Class::Modelled(Model::Write) && MOUNT_ERRORS.iter().any(|error| result.has_flag(error)) {
-            self.check_refused(class, &task, call)?;
-        }
+        self.check_refusal(class, &task, call, result)?;
         if let Some(error) = REAL_DISK_ERRORS.iter().find(|error| result.has_flag(error)) {
             return Err(real_disk_failed(&format!("{} failed with {error}", call.name)));
         }
         match (class, result.number()) {
             (Class::Modelled(model), Ok(number)) => self.apply_modelled(model, &task, call, result, number),
             (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
-            (Class::Modelled(Model::Open), Err(_)) if result.has_flag("EACCES") => {
-                self.check_denied(&task, call)
-            }
             (Class::Modelled(Model::Socket), Err(_)) => self.failed_socket_call(&task, call, result),
             _ => Ok(()),
         }

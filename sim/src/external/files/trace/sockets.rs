@@ -10,7 +10,6 @@ use super::address::{Address, destinations, parse_port};
 use super::outside::ALLOWED_SOCKET;
 use super::parse::{Call, Value};
 use super::tasks::Task;
-use crate::external::system::confinement::Confinement;
 use crate::sorted::{SortedMap, SortedSet};
 use std::path::PathBuf;
 
@@ -30,6 +29,8 @@ pub struct Sockets {
     /// Local addresses to which a connection began. They are checked later, because the node's own
     /// server may be about to bind them.
     unconfirmed: SortedSet<Address>,
+    /// Local ports that refused a connection. A program may poll its own server, so they are checked once it is ready.
+    refused: SortedSet<Address>,
     /// The reserved ports on which a socket has listened.
     pub listening: SortedSet<u16>,
     /// The reserved ports to which a socket has tried to connect.
@@ -66,7 +67,17 @@ impl Sockets {
     /// Fails if a connection began to an address that the node has not bound since.
     pub(super) fn confirm_connections(&mut self) -> Result<(), String> {
         let unconfirmed = std::mem::take(&mut self.unconfirmed);
-        match unconfirmed.difference(&self.own_addresses).next() {
+        self.confirm(&unconfirmed)
+    }
+
+    /// Fails if a port that the node has not bound since has refused a connection.
+    pub(super) fn confirm_refused_ports(&mut self) -> Result<(), String> {
+        let refused = std::mem::take(&mut self.refused);
+        self.confirm(&refused)
+    }
+
+    fn confirm(&self, addresses: &SortedSet<Address>) -> Result<(), String> {
+        match addresses.difference(&self.own_addresses).next() {
             Some(address) => Err(outside_socket_error("connect", address)),
             None => Ok(()),
         }
@@ -152,13 +163,8 @@ impl Recorder {
                 Address::Port(port) if self.sockets.reserved_ports.contains(port) => {
                     self.sockets.connection_attempts.insert(*port);
                 }
-                Address::Port(port) => {
-                    let is_outside =
-                        Confinement::active().is_some_and(|active| active.is_outside_port(*port));
-                    if is_outside || result.has_flag("EINPROGRESS") {
-                        self.sockets.unconfirmed.insert(address);
-                    }
-                }
+                Address::Port(_) if result.has_flag("EINPROGRESS") => _ = self.sockets.unconfirmed.insert(address),
+                Address::Port(_) => _ = self.sockets.refused.insert(address),
                 Address::Path(path)
                     if path.exists() && self.path_on_disk(path).is_none() && !self.allowed.contains(path) =>
                 {

@@ -177,6 +177,11 @@ impl Tasks {
         Ok(task)
     }
 
+    /// Whether a thread has had this id, even if it has ended.
+    pub fn has_seen(&self, thread: u64) -> bool {
+        u32::try_from(thread).is_ok_and(|thread| self.by_thread.contains_key(&thread))
+    }
+
     /// Updates the working directories that the rename of a directory has moved.
     pub fn follow_rename(&self, from: &Path, to: &Path) {
         for task in self.by_thread.values().chain(self.unfinished_children.values()) {

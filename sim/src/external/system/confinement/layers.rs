@@ -1,110 +1,119 @@
-//! Diverts changes in a few directories to overlays in memory, which end with Groundhog.
+//! Mounts overlays, and finds the changes in them. Those are kept in memory, and end with Groundhog.
 //!
-//! Programs keep lock files and interpreter caches in those directories, and would fail or start slowly if they were
-//! read-only. All boots share the overlays, so that a cache is built only once.
+//! All boots share the overlays, so that the cache of an interpreter is built only once.
 
-use super::mounts::Mount;
-use super::{SHARED_MEMORY, is_below};
-use crate::sorted::SortedSet;
+use super::mounts;
+use crate::sorted::{SortedMap, SortedSet};
 use rustix::mount::{MountFlags, mount};
 use std::ffi::CString;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, chown};
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::{MetadataExt, chown, symlink};
 use std::path::{Path, PathBuf};
-use std::process::Command;
-
-const UPPER: &str = "upper";
-const MERGED: &str = "merged";
-
-/// The directories for temporary files, the user's home, the current directory, and those in which the program may
-/// create an allowed path.
-pub fn wanted_directories(allowed: &[PathBuf]) -> io::Result<SortedSet<PathBuf>> {
-    let mut wanted = vec!["/tmp".into(), "/var/tmp".into(), std::env::current_dir()?];
-    wanted.extend(std::env::home_dir());
-    for path in allowed.iter().filter(|path| !path.exists()) {
-        wanted.extend(path.ancestors().find(|ancestor| ancestor.exists()).map(Path::to_owned));
-    }
-    Ok(wanted.iter().flat_map(fs::canonicalize).collect())
-}
-
-/// The topmost of the `wanted` directories that can have an overlay.
-pub fn choose_directories(
-    wanted: &SortedSet<PathBuf>,
-    mounts: &[Mount],
-    allowed: &[PathBuf],
-) -> Vec<PathBuf> {
-    let mut directories = Vec::new();
-    // A directory precedes those below it.
-    for directory in wanted.iter().cloned() {
-        // An overlay would hide the mounts below it.
-        let has_mounts =
-            mounts.iter().any(|mount| mount.path.starts_with(&directory) && mount.path != directory);
-        let is_covered = is_below(&directory, &directories) || is_below(&directory, allowed);
-        if !has_mounts && !is_covered && directory != Path::new(SHARED_MEMORY) {
-            directories.push(directory);
-        }
-    }
-    directories
-}
 
 pub struct Layers {
-    /// The directories that have an overlay.
-    pub directories: Vec<PathBuf>,
-    /// The mount point of the memory. Only the launcher's mount namespace has that mount.
-    staging: PathBuf,
-    /// The changed files, each at its absolute path below this directory.
-    upper: File,
+    /// The root of the memory. Overlays may hide its path.
+    memory: OwnedFd,
+    directory_count: usize,
+    /// For each directory with a writable overlay, the directory that has its changes.
+    uppers: SortedMap<PathBuf, PathBuf>,
 }
 
 impl Layers {
-    /// A directory on a file system that cannot have an overlay stays read-only.
-    pub fn mount(
-        staging: PathBuf,
-        mut directories: Vec<PathBuf>,
-        wanted: &SortedSet<PathBuf>,
-    ) -> io::Result<Self> {
-        fs::create_dir(&staging)?;
-        mount("tmpfs", &staging, "tmpfs", MountFlags::empty(), c"size=512m,mode=700")?;
-        fs::create_dir(staging.join(UPPER))?;
+    pub fn new(mount_point: &Path) -> io::Result<Self> {
+        fs::create_dir(mount_point)?;
+        mount("tmpfs", mount_point, "tmpfs", MountFlags::empty(), c"size=512m,mode=700")?;
+        Ok(Self { memory: mounts::open(mount_point)?, directory_count: 0, uppers: SortedMap::new() })
+    }
+
+    /// The directories with a writable overlay.
+    pub fn directories(&self) -> impl Iterator<Item = &PathBuf> {
+        self.uppers.keys()
+    }
+
+    pub fn is_writable(&self, directory: &Path) -> bool {
+        self.uppers.contains_key(&directory.to_owned())
+    }
+
+    pub fn mount_read_only(&mut self, directory: &Path) -> io::Result<()> {
+        let lower = mounts::open(directory)?;
+        // Without an upper layer, the kernel needs two lower ones.
+        let empty = self.new_directory()?;
+        mount_overlay(directory, format!("lowerdir={}:{}", descriptor_path(&lower), empty.display()))
+    }
+
+    /// The program must be able to change those of `wanted` that are below `directory`.
+    pub fn mount_writable(&mut self, directory: &Path, wanted: &SortedSet<PathBuf>) -> io::Result<()> {
+        let upper = self.new_directory()?;
         // In a user namespace, the kernel cannot copy a directory of another user or group to the upper layer.
-        for directory in wanted.iter().flat_map(|wanted| wanted.ancestors()) {
-            if is_below(directory, &directories) {
-                create_like(&below(&staging.join(UPPER), directory), directory)?;
+        for ancestor in wanted.iter().flat_map(|wanted| wanted.ancestors()) {
+            if let Ok(below) = ancestor.strip_prefix(directory) {
+                create_like(&upper.join(below), ancestor)?;
             }
         }
-        directories.retain(|directory| mount_overlay(&staging, directory).is_ok());
-        Ok(Self { directories, upper: File::open(staging.join(UPPER))?, staging })
+        let lower = mounts::open(directory)?;
+        self.mount_with_upper(directory, descriptor_path(&lower).as_ref(), upper)
     }
 
-    /// Where each overlay is mounted, and the directory that it replaces in a boot.
-    pub fn overlays(&self) -> impl Iterator<Item = (PathBuf, &Path)> {
-        self.directories.iter().map(|directory| (below(&self.staging.join(MERGED), directory), &**directory))
-    }
-
-    pub fn first_change(&self, directory: &Path, is_permitted: &impl Fn(&Path) -> bool) -> Option<PathBuf> {
-        let entries = fs::read_dir(self.diverted(directory)).ok()?.flatten();
-        let paths: SortedSet<PathBuf> = entries.map(|entry| directory.join(entry.file_name())).collect();
-        paths.into_iter().filter(|path| !is_permitted(path)).find_map(|path| {
-            let is_only_parent = path.is_dir() && self.diverted(&path).is_dir();
-            if is_only_parent { self.first_change(&path, is_permitted) } else { Some(path) }
-        })
-    }
-
-    fn diverted(&self, path: &Path) -> PathBuf {
-        below(descriptor_path(&self.upper).as_ref(), path)
-    }
-
-    /// Creates `path` on the real file system, if a program has created it in its overlay.
-    pub fn copy_out(&self, path: &Path) -> io::Result<()> {
-        if !self.diverted(path).exists() {
-            return Ok(());
+    /// Lets programs add entries to a directory that has mounts below it. The kernel refuses an overlay of that, so
+    /// this one has placeholders, on which the entries are mounted.
+    pub fn mount_writable_around(&mut self, directory: &Path) -> io::Result<()> {
+        let original = mounts::open(directory)?;
+        let placeholders = self.new_directory()?;
+        let mut mounted = Vec::new();
+        for entry in directory.read_dir()?.flatten() {
+            let placeholder = placeholders.join(entry.file_name());
+            if let Ok(target) = entry.path().read_link() {
+                symlink(target, placeholder)?;
+                continue;
+            }
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                fs::create_dir(placeholder)?;
+            } else {
+                File::create(placeholder)?;
+            }
+            mounted.push(entry.path());
         }
-        let mut copy = Command::new("cp");
-        copy.arg("-Rp").arg(below("/proc/self/fd/0".as_ref(), path)).arg(path).stdin(self.upper.try_clone()?);
-        if copy.status()?.success() { Ok(()) } else { Err(io::Error::other("cp has failed")) }
+        let upper = self.new_directory()?;
+        self.mount_with_upper(directory, &placeholders, upper)?;
+        mounted.iter().try_for_each(|path| mounts::restore_entry(&original, path))
     }
+
+    fn mount_with_upper(&mut self, directory: &Path, lower: &Path, upper: PathBuf) -> io::Result<()> {
+        create_like(&upper, directory)?;
+        let work = self.new_directory()?;
+        let options =
+            format!("lowerdir={},upperdir={},workdir={}", lower.display(), upper.display(), work.display());
+        mount_overlay(directory, options)?;
+        self.uppers.insert(directory.to_owned(), upper);
+        Ok(())
+    }
+
+    /// Its path needs no quoting in the options of a mount.
+    fn new_directory(&mut self) -> io::Result<PathBuf> {
+        self.directory_count += 1;
+        let path = PathBuf::from(format!("{}/{}", descriptor_path(&self.memory), self.directory_count));
+        fs::create_dir(&path)?;
+        Ok(path)
+    }
+
+    pub fn first_change(&self, is_permitted: &impl Fn(&Path) -> bool) -> Option<PathBuf> {
+        self.uppers.iter().find_map(|(directory, upper)| first_change(directory, upper, is_permitted))
+    }
+}
+
+fn first_change(directory: &Path, upper: &Path, is_permitted: &impl Fn(&Path) -> bool) -> Option<PathBuf> {
+    let names: SortedSet<_> = upper.read_dir().ok()?.flatten().map(|entry| entry.file_name()).collect();
+    names.into_iter().find_map(|name| {
+        let path = directory.join(&name);
+        let diverted = upper.join(&name);
+        if is_permitted(&path) {
+            return None;
+        }
+        let is_only_parent = path.is_dir() && diverted.is_dir();
+        if is_only_parent { first_change(&path, &diverted, is_permitted) } else { Some(path) }
+    })
 }
 
 /// Creates a directory with the mode of `original`, and with its owner, which only root can set.
@@ -115,21 +124,11 @@ fn create_like(path: &Path, original: &Path) -> io::Result<()> {
     fs::set_permissions(path, metadata.permissions())
 }
 
-fn mount_overlay(staging: &Path, directory: &Path) -> io::Result<()> {
-    let [upper, work, merged] = [UPPER, "work", MERGED].map(|part| below(&staging.join(part), directory));
-    [&work, &merged].into_iter().try_for_each(fs::create_dir_all)?;
-    // The options cannot quote every path.
-    let opened = [File::open(directory)?, File::open(upper)?, File::open(work)?];
-    let [lower, upper, work] = opened.each_ref().map(descriptor_path);
-    let options = CString::new(format!("lowerdir={lower},upperdir={upper},workdir={work},userxattr"))?;
-    Ok(mount("overlay", merged, "overlay", MountFlags::empty(), &*options)?)
+fn mount_overlay(directory: &Path, layers: String) -> io::Result<()> {
+    let options = CString::new(layers + ",userxattr")?;
+    Ok(mount("overlay", directory, "overlay", MountFlags::NODEV, &*options)?)
 }
 
-fn descriptor_path(file: &File) -> String {
-    format!("/proc/self/fd/{}", file.as_raw_fd())
-}
-
-/// The absolute `path`, with `root` in place of the root directory.
-fn below(root: &Path, path: &Path) -> PathBuf {
-    root.join(path.strip_prefix("/").unwrap_or(path))
+fn descriptor_path(descriptor: &OwnedFd) -> String {
+    format!("/proc/self/fd/{}", descriptor.as_raw_fd())
 }

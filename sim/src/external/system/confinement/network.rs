@@ -1,10 +1,7 @@
-//! Lists the machine's sockets before Groundhog leaves its network, and sets up the private one.
+//! Sets up the private network.
 
-use crate::sorted::SortedSet;
 use socket2::{Domain, Socket, Type};
-use std::fs;
 use std::io::{self, Read, Write};
-use std::path::PathBuf;
 
 // From <linux/netlink.h>, <linux/rtnetlink.h> and <linux/if_addr.h>.
 const AF_NETLINK: i32 = 16;
@@ -17,25 +14,6 @@ const IFA_LOCAL: u16 = 2;
 const IFF_UP: [u8; 4] = 1_u32.to_ne_bytes();
 const LOOPBACK_INDEX: [u8; 4] = 1_u32.to_ne_bytes();
 const HEADER_BYTES: usize = 16;
-
-pub fn listening_ports() -> io::Result<SortedSet<u16>> {
-    const LISTENING: &str = "0A";
-    // A kernel without IPv6 has no second table.
-    let table =
-        fs::read_to_string("/proc/net/tcp")? + &fs::read_to_string("/proc/net/tcp6").unwrap_or_default();
-    let port = |row: &str| match Vec::from_iter(row.split_whitespace())[..] {
-        [_, local, _, LISTENING, ..] => u16::from_str_radix(local.split_once(':')?.1, 16).ok(),
-        _ => None,
-    };
-    Ok(table.lines().filter_map(port).collect())
-}
-
-/// The Unix sockets that were bound to absolute paths. A network namespace does not hide those.
-pub fn socket_files() -> io::Result<Vec<PathBuf>> {
-    let table = fs::read("/proc/net/unix")?;
-    let path = |row: &str| fs::canonicalize(&row[row.find(" /")? + 1..]).ok();
-    Ok(String::from_utf8_lossy(&table).lines().filter_map(path).collect())
-}
 
 /// Does what `ip link set lo up` and `ip address add 127.0.0.2/8 dev lo` do. With no address but 127.0.0.1, glibc
 /// would resolve no IPv4 name for a caller that sets `AI_ADDRCONFIG`.

@@ -1,11 +1,36 @@
 //! Only Linux can confine a program, so other systems never have a [`Confinement`].
 
+use crate::sorted::SortedSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
 pub const SHARED_MEMORY: &str = "/dev/shm";
 pub const STATELESS: &[&str] = &[];
+
+pub struct Allowed;
+
+impl Allowed {
+    pub fn new(_: SortedSet<PathBuf>) -> Result<Self, (PathBuf, &'static str)> {
+        Ok(Self)
+    }
+}
+
+/// A namespace for process ids, which only Linux has.
+pub struct ProcessNamespace {
+    /// The process that does the work of this one.
+    pub groundhog: Child,
+}
+
+impl ProcessNamespace {
+    /// Returns `None`.
+    ///
+    /// # Errors
+    /// Only on Linux.
+    pub const fn start_if_needed() -> io::Result<Option<Self>> {
+        Ok(None)
+    }
+}
 
 pub enum Confinement {}
 
@@ -14,7 +39,7 @@ impl Confinement {
         None
     }
 
-    pub fn start(_: &Path, _: Vec<PathBuf>, _: Vec<(PathBuf, &'static [u8])>) -> io::Result<&'static Self> {
+    pub fn start(_: &Path, _: Allowed, _: Vec<(PathBuf, &'static [u8])>) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
@@ -22,15 +47,7 @@ impl Confinement {
         match *self {}
     }
 
-    pub fn finish(&self) -> io::Result<()> {
-        match *self {}
-    }
-
-    pub fn can_create(&self, _: &Path) -> bool {
-        match *self {}
-    }
-
-    pub fn is_outside_port(&self, _: u16) -> bool {
+    pub const fn hides_processes(&self) -> bool {
         match *self {}
     }
 

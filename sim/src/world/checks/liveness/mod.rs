@@ -211,9 +211,9 @@ impl World {
             None => self.outcome_of_work(cut),
         };
         self.end.has_come = true;
-        self.protection().stop_processes(self);
         outcome.violations.append(&mut self.liveness.violations);
         outcome.violations.extend(self.ledger.take_late_violations());
+        self.protection().stop_processes(self, &outcome.violations);
         self.liveness.findings.values().for_each(|findings| findings.add_cases_to(&mut outcome));
         outcome.figures.extend(self.liveness.unserved_figure());
         if self.liveness.rest.is_some() { self.ledger.with_fingerprint(outcome) } else { outcome }

@@ -18,12 +18,12 @@ const STATELESS: &str = "\
     getitimer getpeername getpgid getpgrp getpid getpmsg getppid getpriority getrandom getresgid getresuid \
     getrlimit getrusage getsid getsockopt gettid gettimeofday getuid getxattr getxattrat \
     inotify_add_watch inotify_init inotify_init1 inotify_rm_watch io_cancel io_destroy io_getevents \
-    io_pgetevents ioperm iopl ioprio_get ioprio_set kcmp kill landlock_add_rule landlock_create_ruleset \
+    io_pgetevents ioperm iopl ioprio_get ioprio_set kcmp landlock_add_rule landlock_create_ruleset \
     landlock_restrict_self lgetxattr listmount listns listxattr listxattrat llistxattr lookup_dcookie \
     lsm_get_self_attr lsm_list_modules lsm_set_self_attr lstat map_shadow_stack mbind membarrier \
     migrate_pages mincore mlock mlock2 mlockall modify_ldt move_pages mq_getsetattr mq_notify \
     mq_timedreceive mseal msgrcv munlock munlockall name_to_handle_at nanosleep newfstatat nfsservctl \
-    open_tree open_tree_attr pause perf_event_open personality pidfd_getfd pidfd_open pidfd_send_signal \
+    open_tree open_tree_attr pause perf_event_open personality pidfd_getfd pidfd_open \
     pkey_alloc pkey_free poll ppoll prctl pread64 preadv prlimit64 process_madvise process_mrelease \
     process_vm_readv pselect6 ptrace putpmsg query_module readahead readlink readlinkat recvfrom recvmmsg \
     recvmsg restart_syscall rseq rseq_slice_yield rt_sigaction rt_sigpending rt_sigprocmask rt_sigqueueinfo \
@@ -80,7 +80,7 @@ fn the_manual_gives_each_call_its_class() {
                 // The manual groups the classes by their effect on a run. A `Compared` call makes the run
                 // incomplete if it changes a file. strace disables `Refused` calls.
                 Class::Incomplete(_) | Class::Compared => "INCOMPLETE",
-                Class::Refused | Class::Harmless => "Harmless",
+                Class::Refused | Class::Metadata | Class::Signal | Class::Harmless => "Harmless",
             };
             assert_eq!(stated, actual, "{name}");
             documented.insert(name);
