@@ -127,10 +127,21 @@ fn serialize_details<S: Serializer>(
     details: &[(&'static str, String)],
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
+    let details = details_for_files(details);
     if !serializer.is_human_readable() {
         return details.serialize(serializer);
     }
     serializer.collect_map(details.iter().map(|(label, text)| (detail_field(label), text)))
+}
+
+/// The details without the output of an external program. That can hold any secret, so only the terminal shows it.
+fn details_for_files(details: &[(&'static str, String)]) -> Vec<(&'static str, String)> {
+    const OMITTED: &str = "(not stored; the repeat command shows it)";
+    let for_file = |&(label, ref text): &(&'static str, String)| {
+        let is_output = [Failure::STDERR, Failure::SAMPLE].contains(&label);
+        (label, if is_output { OMITTED.to_owned() } else { text.clone() })
+    };
+    details.iter().map(for_file).collect()
 }
 
 impl Failure {
@@ -145,8 +156,12 @@ impl Failure {
     /// JSON.
     pub const LOST: &'static str = "lost";
 
-    /// The label of the detail that quotes an external program's standard error.
+    /// The label of the detail that quotes an external program's standard error and its answers. Files and JSON have a
+    /// note in its place.
     pub const STDERR: &'static str = "stderr";
+
+    /// The label of the detail that quotes some responses and output of a service. It is left out in the same way.
+    pub const SAMPLE: &'static str = "sample";
 
     /// The label of the detail that names the other invariants that the original run violated.
     pub const ALSO_VIOLATED: &'static str = "also violated";
@@ -180,6 +195,11 @@ impl Failure {
     pub fn detail(mut self, label: &'static str, text: impl Into<String>) -> Self {
         self.details.push((label, text.into()));
         self
+    }
+
+    /// This failure as files show it.
+    pub(crate) fn without_output(&self) -> Self {
+        Self { details: details_for_files(&self.details), ..self.clone() }
     }
 
     /// The details for a human reader. [`LOST`](Self::LOST) is left out if there is a [`CAUSE`](Self::CAUSE).

@@ -61,7 +61,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
                 }
                 @for (name, failure) in causes {
                     testcase classname="groundhog.failure" name=(name) time=(time_per_cause) {
-                        @let text = block(std::slice::from_ref(failure), WIDTH, USE_COLOUR);
+                        @let text = block(&[failure.without_output()], WIDTH, USE_COLOUR);
                         @if is_failed(failure) {
                             failure message=(failure.saw) type=(failure.exit.verdict()) { (text) }
                         } @else {
@@ -72,7 +72,7 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
                 @for failure in known {
                     @let name = reserve_unique_name(&mut taken_names, format!("known {}", failure.what));
                     testcase classname="groundhog.known" name=(name) time=(seconds(0)) {
-                        skipped message=(failure.saw) { (known_block(std::slice::from_ref(failure), WIDTH)) }
+                        skipped message=(failure.saw) { (known_block(&[failure.without_output()], WIDTH)) }
                     } "\n"
                 }
             } "\n"

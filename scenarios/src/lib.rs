@@ -67,7 +67,7 @@ mod words;
 pub use process::registration::Own;
 pub use runner::sim_test::{SimTest, SimTestError};
 
-use groundhog_sim::internal::external::{allowed_write_warning, outside_server_warning};
+use groundhog_sim::internal::external::{allowed_write_warning, explain_aliases, outside_server_warning};
 use process::registration::REGISTERED;
 use std::process::ExitCode;
 
@@ -94,6 +94,9 @@ fn start(own: Option<Own>) -> ExitCode {
     }
     let code = cli::main();
     groundhog_sim::internal::external::shut_down();
+    for note in explain_aliases() {
+        process::print::text::err(format_args!("note: {note}\n"));
+    }
     for warning in outside_server_warning().into_iter().chain(allowed_write_warning()) {
         process::print::text::err(format_args!("warning: {warning}\n"));
     }

@@ -41,10 +41,14 @@ pub enum RunError {
     /// The run's thread could not be started.
     #[error("no thread could be started for the run: {0}")]
     Thread(String),
-    /// The simulator has a defect, or an external program cannot be simulated.
-    #[error("the run was aborted: {0}")]
+    /// The simulator has a defect, or an external program cannot be simulated. The program's output may follow the
+    /// cause. It is not displayed, because errors end up in files.
+    #[error("the run was aborted: {}", .0.split(OUTPUT_SEPARATOR).next().unwrap_or_default())]
     Simulator(String),
 }
+
+/// Precedes each line of an external program's output in [`RunError::Simulator`].
+pub(crate) const OUTPUT_SEPARATOR: &str = "\nstderr: ";
 
 /// An outcome, and the crash points that a [`Probe`] collected for a crash sweep.
 pub type ProbedRun = Result<(Outcome, Probed), RunError>;

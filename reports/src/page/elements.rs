@@ -121,6 +121,7 @@ fn has_plan_detail(failure: &Failure) -> bool {
 }
 
 fn failure_details(failure: &Failure) -> Markup {
+    let failure = failure.without_output();
     let entries: Vec<_> =
         failure.shown_details().map(|(label, text)| (*label, detail(label, text))).collect();
     facts(&entries)
@@ -128,7 +129,7 @@ fn failure_details(failure: &Failure) -> Markup {
 
 /// The value of a failure's detail. Its lines are separate items.
 fn detail(label: &str, text: &str) -> Markup {
-    if label == Failure::STDERR || label == Failure::SCENARIO_FILE {
+    if label == Failure::SCENARIO_FILE {
         return html! { pre { (text) } };
     }
     html! { @if text.contains('\n') { ul { @for line in text.lines() { li { (line) } } } } @else { (text) } }

@@ -35,7 +35,16 @@ pub fn record(arguments: Vec<OsString>) {
     for (name, value) in std::env::vars_os() {
         searched.extend(["env".to_owned(), format!("{}={}", name.display(), value.display())]);
     }
-    hide_in_output(&Vec::from_iter(secrets::find(&searched).into_iter().map(|secret| secret.value)));
+    hide_found(&searched);
+}
+
+/// Keeps the secrets of another command out of reports.
+pub fn hide_secrets_of(command: &[String]) {
+    hide_found(&[&["--".to_owned()], command].concat());
+}
+
+fn hide_found(arguments: &[String]) {
+    hide_in_output(&Vec::from_iter(secrets::find(arguments).into_iter().map(|secret| secret.value)));
 }
 
 /// The variable for the command of the server at this index.

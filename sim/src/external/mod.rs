@@ -53,6 +53,7 @@ pub use files::trace::allowed_write_warning;
 pub use files::trace::outside_server_warning;
 pub use node::http::judge::has_never_matched;
 pub use node::progress::describe_progress;
+pub use node::reasons::explain_aliases;
 pub use process::stderr::split_abort_reason;
 pub use protection::protection;
 pub use protection::service::has_retrying_senders;

@@ -48,7 +48,7 @@ pub use work::{ControlMessage, Message, Packet, Work};
 pub(crate) use workload::add_action;
 #[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
-pub(crate) use workload::{Act, Burst, RecordedPacket, ReplayMode};
+pub(crate) use workload::{Act, Burst, RecordedPacket, ReplayMode, clock_leads_ms};
 
 /// The imports that most programs and their invariants need.
 pub mod prelude {

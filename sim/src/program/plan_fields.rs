@@ -54,6 +54,9 @@ pub(crate) struct PlanFields {
     pub drops_failed_pages: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub lost_replies: LostReplies,
+    /// In an experiment: the sender whose numbers an external program sees shifted, so that no other sender has them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub renumbered_sender: Option<NodeId>,
 }
 
 /// Which external programs lose some of the replies of their verdicts.

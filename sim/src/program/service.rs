@@ -12,6 +12,7 @@ use super::transport::{self, Transport, Verdict, arrivals, drills, replays};
 use super::work::{Message, Packet, Sent, Tampering, Work};
 use crate::ledger::event::Event;
 use crate::plan::Plan;
+use crate::program::attacks::respelling::Spelling;
 use crate::units::{FrameNumber, MessageId, NodeId, REPLAYED};
 use crate::world::World;
 use bytes::Bytes;
@@ -103,6 +104,11 @@ impl Packet {
     /// What is wrong with its signature, if it is forged.
     pub(crate) fn signature_defect(&self) -> Option<SignatureDefect> {
         if let Some(Tampering::Forged(defect)) = self.sent.tampering { Some(defect) } else { None }
+    }
+
+    /// How an attacker has spelled its signature, if one has.
+    pub(crate) fn spelling(&self) -> Option<Spelling> {
+        if let Some(Tampering::Respelled(spelling)) = self.sent.tampering { Some(spelling) } else { None }
     }
 
     /// This packet after a later one from another sender.

@@ -23,9 +23,11 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
         replay @ (Act::Replay(_) | Act::Redirect { .. }) => {
             Some((action, Burst::new(replay.replayed()?.1, 1, 0, 0)))
         }
-        Act::Forge { to, .. } | Act::Alter { to, .. } | Act::Retry { to, .. } | Act::Race { to, .. } => {
-            Some((action, Burst::new(to, 1, 0, 0)))
-        }
+        Act::SendAhead { to, .. }
+        | Act::Forge { to, .. }
+        | Act::Alter { to, .. }
+        | Act::Retry { to, .. }
+        | Act::Race { to, .. } => Some((action, Burst::new(to, 1, 0, 0))),
         // A restore sends nothing. Replays of accepted packets need no estimate, and neither do drills, because
         // the run is extended until they have ended.
         Act::Probe { .. }

@@ -4,15 +4,15 @@
 //! tell what a replay exercises, the node's [`NodeHistory`] is compared with the one saved when it accepted
 //! the original.
 
-use super::CHALLENGE;
 use super::guarantee::{Guarantee, Restarts};
 use super::prelude::*;
 use super::work::{Packet, Tampering};
+use super::{CHALLENGE, clock_leads_ms};
 use crate::invariants::{EffectCause, View};
 use crate::ledger::paged_map::PagedMap;
 use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
-use crate::units::REPLAYED;
+use crate::units::{ActionId, REPLAYED};
 use crate::untested::{LONG_RUN_MESSAGES, Tested, Topic};
 
 /// A value that a node passes to [`TestedTopics`] with `World::observe`. Invariants do not see it.
@@ -63,6 +63,8 @@ pub(crate) struct TestedTopics {
     decided_numbers: SortedMap<(NodeId, NodeId), Vec<u64>>,
     /// For each receiver, the sender of the first genuine packet that it decided.
     first_senders: SortedMap<NodeId, NodeId>,
+    /// See [`clock_leads_ms`].
+    clock_leads_ms: SortedMap<ActionId, u64>,
     tested: Tested,
 }
 
@@ -91,6 +93,7 @@ impl TestedTopics {
             accepted: PagedMap::default(),
             decided_numbers: SortedMap::new(),
             first_senders: SortedMap::new(),
+            clock_leads_ms: clock_leads_ms(plan),
             tested,
         }
     }
@@ -185,6 +188,9 @@ impl TestedTopics {
     /// duplicate.
     fn count_genuine(&mut self, node: NodeId, packet: &Packet) {
         let message = packet.sent.message;
+        if self.clock_leads_ms.contains_key(&message.id.action) {
+            return self.tested.count(Topic::SenderAhead);
+        }
         let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.sender);
         self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
         self.count_if(Topic::SeveralSenders, packet.sent.sender != first_sender);
@@ -212,6 +218,10 @@ impl TestedTopics {
         let Some((accepted_at, at_accept)) = self.accepted.get((receiver, packet.id())).copied() else {
             return;
         };
+        // A service may refuse it for its signature alone.
+        if matches!(packet.sent.tampering, Some(Tampering::Respelled(_))) {
+            return;
+        }
         if node != receiver {
             return self.tested.count(Topic::OtherReceivers);
         }

@@ -6,6 +6,7 @@
 
 use super::event::NodeEvent;
 use crate::program::attacks::forgeries::SignatureDefect;
+use crate::program::attacks::respelling::Spelling;
 use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
 use crate::world::network::REPLAYED;
 use bytes::Bytes;
@@ -160,6 +161,8 @@ pub(super) enum Tampering {
     Altered,
     /// Built a packet whose authentication is invalid.
     Forged(SignatureDefect),
+    /// Spelled the valid signature of an HTTP request in another way.
+    Respelled(Spelling),
 }
 
 /// The simulator's record of a sent packet.

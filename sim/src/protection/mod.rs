@@ -21,6 +21,7 @@ use crate::ledger::Readers;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
+use crate::outcome::Violation;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
 use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario};
@@ -294,7 +295,7 @@ pub trait Protection: Send + Sync + 'static {
     fn over(&self, _world: &mut World) {}
 
     /// Called last, after any retries, with the violations of the run.
-    fn stop_processes(&self, _world: &mut World, _violations: &[crate::outcome::Violation]) {}
+    fn stop_processes(&self, _world: &mut World, _violations: &[Violation]) {}
 }
 
 /// A copyable handle to a protection. It is compared and serialized by id, and the protection is never freed.

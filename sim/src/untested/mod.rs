@@ -229,7 +229,7 @@ impl Tested {
     fn is_fixed_limit(&self, topic: Topic) -> bool {
         match topic {
             Topic::SeparateCrashes | Topic::RealTimers | Topic::CrashAfterSkip => true,
-            Topic::NumberGaps => self.is_service(),
+            Topic::NumberGaps | Topic::SenderAhead => self.is_service(),
             Topic::DiskErrors => self.has_server(),
             _ => false,
         }
@@ -290,7 +290,9 @@ impl Tested {
             Topic::DeeperReordering => was_tried(Topic::Reordering) && self.reordering_depth.is_some(),
             Topic::LongerHolds => self.has_server(),
             Topic::UnjudgedLosses => self.unjudged_losses > 0,
-            Topic::LostAcknowledgements => self.tried.get(&topic) == Some(&0) || self.is_ruled_out(topic),
+            Topic::LostAcknowledgements | Topic::SenderAhead => {
+                self.tried.get(&topic) == Some(&0) || self.is_ruled_out(topic)
+            }
             // The entry for signatures covers it.
             Topic::Forgeries if self.is_ruled_out(Topic::Signatures) => false,
             // One entry covers both.

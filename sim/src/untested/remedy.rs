@@ -58,7 +58,8 @@ fn enabling_settings(topic: Topic) -> Vec<(&'static str, &'static str)> {
         Topic::DroppedPages => vec![(DISKS.failed_flushes.path, "3")],
         Topic::Workers => vec![(CRASHES.at_operation.path, "5")],
         Topic::CpuTime => vec![(EXEC.cpu_us.path, "100")],
-        Topic::Races => vec![(SERVER.races.path, "10")],
+        Topic::SenderAhead => vec![(EXEC.sender_ahead_ms.path, "2h")],
+        Topic::Races | Topic::WaitingCopies => vec![(SERVER.races.path, "10")],
         Topic::Outages => vec![(SERVER.outages.path, "2")],
         Topic::LostReplies => vec![(SERVER.lost_replies.path, "2")],
         Topic::LongOutages | Topic::ClientTimeouts => vec![(SERVER.stall_ms.path, "3m")],
@@ -217,7 +218,7 @@ pub(super) const fn for_service(topic: Topic) -> Option<&'static str> {
         Topic::Retries => Some("add `acknowledged` to the request file"),
         Topic::Signatures => Some("add `signature` to the request file"),
         Topic::AlteredReplays => Some("put {unsigned} in a header that is not signed"),
-        Topic::NumberGaps | Topic::IgnoredClock => Some("not supported with --http"),
+        Topic::NumberGaps | Topic::IgnoredClock | Topic::SenderAhead => Some("not supported with --http"),
         _ => None,
     }
 }
@@ -231,6 +232,7 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
         | Topic::SeveralSenders
         | Topic::Reordering
         | Topic::ClockSteps
+        | Topic::SenderAhead
         | Topic::NumberGaps
             if caller == Caller::Sweep && is_external =>
         {
@@ -250,6 +252,7 @@ pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: boo
             "make a key of {number} and an object of {from}, as in docs/http.md".to_owned()
         }
         Topic::AlteredReplays if !is_external => format!("implement Program::altered, then {keys}"),
+        Topic::WaitingCopies => format!("seed 2, 6, 10 and so on, with {keys}"),
         Topic::LongOutages => format!("an odd seed with {keys}"),
         Topic::ClientTimeouts => format!("an even seed with {keys}"),
         Topic::NumberWrap => format!("{keys}; with `sends`, start just below the highest number"),

@@ -56,6 +56,7 @@ topics! {
     ClientTimeouts = "client-timeouts", "timeouts of calls to the server";
     LaterReplays = "later-replays", "later replays";
     LongerHolds = "longer-holds", "a request that pauses until its lock has expired";
+    WaitingCopies = "waiting-copies", "a request that finishes between two calls of its waiting copy";
     SharedKeys = "shared-keys", "two callers with one key";
     SharedObjects = "shared-objects", "several events about one object";
     Signatures = "signatures", "signatures and forged packets";
@@ -70,6 +71,7 @@ topics! {
     Reordering = "reordering", "reordering";
     DeeperReordering = "deeper-reordering", "deeper reordering";
     ClockSteps = "clock-steps", "clock steps";
+    SenderAhead = "sender-ahead", "a sender whose clock is hours ahead";
     NumberGaps = "number-gaps", "gaps in numbers";
     OtherReceivers = "other-receivers", "replays to other nodes";
     Sweep = "sweep", "a crash at every file operation";
@@ -111,6 +113,7 @@ impl Topic {
                 | Self::LateRetries
                 | Self::SharedKeys
                 | Self::SharedObjects
+                | Self::SenderAhead
         )
     }
 
@@ -118,7 +121,12 @@ impl Topic {
     pub(super) const fn needs_server(self) -> bool {
         matches!(
             self,
-            Self::Races | Self::Outages | Self::LostReplies | Self::LongOutages | Self::ClientTimeouts
+            Self::Races
+                | Self::Outages
+                | Self::LostReplies
+                | Self::LongOutages
+                | Self::ClientTimeouts
+                | Self::WaitingCopies
         )
     }
 }

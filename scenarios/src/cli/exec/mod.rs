@@ -191,6 +191,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     }
     let is_traced = !options.no_trace;
     let program = options.into_program()?;
+    external::hide_secrets_of(program.effects_words());
     if !is_traced {
         text::err(format_args!("note: {NOT_TESTED_WITHOUT_TRACE}\n"));
     }

@@ -243,7 +243,7 @@ fn with_details(
     let mut explanation = recorded.or_else(|| Explanation::best_effort(plan, cause.invariant, run_settings));
     if let Some(explanation) = &mut explanation {
         explanation.test_cause(cause.invariant, run_settings);
-        explanation.test_overtaking(plan, run_settings);
+        explanation.test_other_messages(plan, run_settings);
     }
     failure = add_findings(failure, plan, explanation.as_ref(), /* folder */ None);
     failure = add_other_violations(failure, &cause.other_invariants, explanation.as_ref());

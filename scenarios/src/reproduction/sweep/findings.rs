@@ -152,7 +152,7 @@ impl Sweep<'_> {
                 unshrunk_explanation = Explanation::best_effort(&plan, invariant, &self.run_settings());
                 if let Some(explanation) = &mut unshrunk_explanation {
                     explanation.test_cause(invariant, &self.run_settings());
-                    explanation.test_overtaking(&plan, &self.run_settings());
+                    explanation.test_other_messages(&plan, &self.run_settings());
                 }
             }
             let explanation = unshrunk_explanation.as_ref().or_else(|| shrink_result.as_ref()?.explanation());

@@ -266,10 +266,10 @@ impl Explanation {
         }
     }
 
-    /// Tests whether a newer message that overtook the lost one is the cause, if there was one.
-    pub fn test_overtaking(&mut self, plan: &Plan, run_settings: &RunSettings) {
+    /// Tests whether the cause is another message that overtook the lost one or had its key, if there was one.
+    pub fn test_other_messages(&mut self, plan: &Plan, run_settings: &RunSettings) {
         if let Some(diagnosis) = &mut self.diagnosis {
-            diagnosis.test_overtaking(plan, &run_settings.stop, &mut self.cause);
+            diagnosis.test_other_messages(plan, &run_settings.stop, &mut self.cause);
         }
     }
 
@@ -289,9 +289,9 @@ impl Explanation {
     }
 
     /// Begins the cause with the expiry or the eviction of the id, if experiments with an external program show one.
-    /// It also runs [`Self::test_overtaking`].
+    /// It also runs [`Self::test_other_messages`].
     pub fn test_forgetting(&mut self, plan: &Plan, run_settings: &RunSettings) {
-        self.test_overtaking(plan, run_settings);
+        self.test_other_messages(plan, run_settings);
         let Some(diagnosis) = &self.diagnosis else { return };
         if let Some(sentence) = diagnosis.test_forgetting(plan, &run_settings.stop) {
             self.cause.insert(0, sentence);

@@ -31,6 +31,6 @@ pub(super) fn withdraw(tally: &mut Tally) -> Option<Failure> {
     }
     let description = "the service acknowledged messages, but `acted` never matched";
     let mut failure = Failure::new(Exit::NothingChecked, "--http", description);
-    failure.details.extend(sample.map(|sample| ("sample", sample)));
+    failure.details.extend(sample.map(|sample| (Failure::SAMPLE, sample)));
     Some(failure)
 }

@@ -6,6 +6,8 @@ repeats    Repeats the number.
 renumbers  Takes a new number.
 silent     Repeats the number, and the receiver does not reply to a duplicate.
 thrifty    The same, but the receiver replies to every third duplicate of a packet.
+stale      Takes a new number, and waits for a reply with that. The reply to a duplicate has the first number.
+fresh      The same, but that reply has the new number.
 exits      Exits.
 babbles    Gives a malformed answer.
 restarts   Has an exchange of two steps, and starts it again if the reply to the second is missing.
@@ -22,11 +24,13 @@ number = json.loads(input())["boot"] * 2**20
 numbers: dict[str, int] = {}
 releasing: set[str] = set()
 seen: Counter[str] = Counter()
+first_numbers: dict[str, int] = {}
 
 
 def send(message: str, reply: int | None) -> dict[str, object]:
     global number
-    if reply is not None:
+    is_stale = mode in ("stale", "fresh") and reply != numbers.get(message)
+    if reply is not None and not is_stale:
         if mode == "restarts" and message not in releasing:
             releasing.add(message)
             return {"number": reply + RELEASE}
@@ -35,7 +39,7 @@ def send(message: str, reply: int | None) -> dict[str, object]:
         sys.exit(1)
     if message in numbers and mode == "babbles":
         return {}
-    if message not in numbers or message in releasing or mode in ("renumbers", "echoes"):
+    if message not in numbers or message in releasing or mode in ("renumbers", "echoes", "stale", "fresh"):
         number += 1
         numbers[message] = number
     return {"number": numbers[message]}
@@ -50,9 +54,17 @@ def decide(packet_id: str, packet_number: int) -> dict[str, object]:
     return {"verdict": "accept" if is_new else "refuse", "reply": packet_number}
 
 
+def decide_by_message(message: str, packet_number: int) -> dict[str, object]:
+    verdict = "refuse" if message in first_numbers else "accept"
+    first_number = first_numbers.setdefault(message, packet_number)
+    return {"verdict": verdict, "reply": first_number if mode == "stale" else packet_number}
+
+
 print(json.dumps({"ready": True, "sends": True, "retries": True, "lossy_replies": "declares" in sys.argv}), flush=True)
 for request in map(json.loads, sys.stdin):
     if request["do"] == "send":
         print(json.dumps(send(request["message"], request.get("reply"))), flush=True)
+    elif mode in ("stale", "fresh"):
+        print(json.dumps(decide_by_message(request["message"], request["number"])), flush=True)
     else:
         print(json.dumps(decide(request["id"], request["number"])), flush=True)

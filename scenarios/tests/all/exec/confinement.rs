@@ -17,7 +17,7 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-const NOBODY: u32 = 65_534;
+pub(super) const NOBODY: u32 = 65_534;
 
 fn project() -> Project {
     clocks::project().with_file("touches.py", include_str!("touches.py"))
@@ -28,7 +28,7 @@ fn touch(options: &str, mode: &str, target: impl std::fmt::Display) -> String {
 }
 
 /// A directory that has no overlay, because the project is both the home and the current directory.
-fn elsewhere() -> TempDir {
+pub(super) fn elsewhere() -> TempDir {
     let in_checkout = Path::new(env!("CARGO_TARGET_TMPDIR"));
     // These always have an overlay, and a checkout may be in one.
     if ["/tmp", "/var/tmp"].iter().any(|layered| in_checkout.starts_with(layered)) {
@@ -119,7 +119,14 @@ fn a_server_outside_the_run_is_named_and_gets_nothing() {
 }
 
 #[test]
-#[ignore = "needs strace, python3 and Linux 6.12"]
+#[ignore = "needs strace and python3"]
+fn a_closed_port_outside_the_run_is_named_too() {
+    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    project().assert_run(&touch("", "tcp", port), exit::INCOMPLETE, &format!("localhost:{port});"));
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_named_pipe_and_a_process_outside_the_run_are_out_of_reach() {
     const O_NONBLOCK: i32 = 0o4_000;
     let project = project();

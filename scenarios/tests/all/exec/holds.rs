@@ -56,3 +56,20 @@ fn a_slow_request_that_outlives_its_lock_is_no_race() {
     let text = single_spaced(&project("30s").assert_run(&exec(options, 1, 3), exit::FAILED, EXPIRED));
     assert!(text.contains("in one of its requests") && !text.contains("a race"), "{text}");
 }
+
+#[test]
+#[ignore = "needs strace, python3 and redis-server"]
+fn a_request_finishes_between_two_calls_of_its_waiting_copy() {
+    let project = project("30s").with_file("waits.py", include_str!("waits.py"));
+    let line = |options: &str, mode: &str| {
+        format!(
+            "exec --scenario one.toml {options} --http hook.toml --server 'redis-server --bind 127.0.0.1 --port {{port}}' \
+             -- python3 waits.py {{listen}} {{port}} {mode}"
+        )
+    };
+    let untested = "between two calls of its waiting copy";
+    project.assert_run(&line("--seed 2", "trusts"), exit::FAILED, "finishes right after the 2nd call");
+    let text = project.assert_run(&line("--seed 2 -v --check", "checks"), exit::SUCCESS, "PASSED");
+    assert!(!single_spaced(&text).contains(untested), "{text}");
+    project.assert_run(&line("--seed 0 -v", "checks"), exit::SUCCESS, untested);
+}

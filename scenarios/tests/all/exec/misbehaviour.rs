@@ -62,7 +62,7 @@ fn protocol_errors_and_unobservable_writes_are_incomplete() {
     let project = Project::new();
     let log_mode = format!("log {}", project.path("log.txt").display());
     for (mode, cause) in [
-        ("chatter", "malformed answer `hello`"),
+        ("chatter", "[answer: `hello`"),
         ("twice", "more than one line"),
         ("oversized", "longer than 16384 bytes"),
         ("symlink", "(backup), which is not modelled"),

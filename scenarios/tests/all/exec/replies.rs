@@ -51,3 +51,11 @@ fn a_sender_that_retries_must_get_its_reply_once_the_faults_have_ended() {
     assert_run(options, "silent declares", exit::FAILED, "exec/acknowledged");
     assert_run(options, "thrifty declares", exit::SUCCESS, "PASSED");
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_reply_that_the_sender_does_not_wait_for_acknowledges_nothing() {
+    let options = "--set crashes.at_time=0";
+    assert_run(options, "stale declares", exit::FAILED, "still resends it after 8 more replies");
+    assert_run(options, "fresh declares", exit::SUCCESS, "PASSED");
+}

@@ -71,3 +71,54 @@ fn a_secret_is_hidden_in_its_usual_escaped_forms() {
     let output = command.env("DB_PASSWORD", r#"hunt"é\er"#).output().unwrap();
     assert_exit(&output, exit::INCOMPLETE, r#""(hidden)" '(hidden)' b'(hidden)' (hidden)"#);
 }
+
+/// Asserts that no file below `out` contains the text.
+fn assert_in_no_file(project: &Project, text: &str) {
+    assert!(project.path("out/summary.json").exists());
+    assert_exit(&run_in_shell_at(&project.path(""), &format!("grep -r {text} out")), 1, "");
+}
+
+#[test]
+fn only_the_terminal_shows_what_a_program_printed() {
+    let ready = r#"read -r line; echo '{"ready":true}'"#;
+    let refusal = r#"{"verdict":"refuse","reason":"cannot reach unknown@db"}"#;
+    for (script, code) in [
+        ("echo unknown >&2".to_owned(), exit::INCOMPLETE),
+        ("read -r line; echo unknown; read -r line".to_owned(), exit::INCOMPLETE),
+        (r#"read -r line; echo '{"ready":"unknown"}'; read -r line"#.to_owned(), exit::INCOMPLETE),
+        (format!("{ready}; read -r line; echo unknown >&2"), exit::FAILED),
+        (format!("{ready}; while read -r line; do echo '{refusal}'; done"), exit::FAILED),
+    ] {
+        let project = Project::new().with_file("program.sh", &script.replace("unknown", "unknown-secret"));
+        let line = "exec --no-trace --seeds 1 --no-shrink --out out -- sh program.sh";
+        project.assert_run(line, code, "unknown-secret");
+        assert_in_no_file(&project, "unknown-secret");
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn the_values_of_a_request_file_are_hidden_everywhere_and_a_response_is_in_no_file() {
+    let request = "request = 'POST /hook?a=planted-in-path'\nheaders = { A = 'Bearer planted-in-header', B = '{signature}' }\n\
+        body = { id = '{id}', a = 'planted-in-body' }\nacted.command = 'true'\nacknowledged = 200\n\
+        signature = { hmac = 'sha256', key = 'planted-key', of = '{body}', encoding = 'hex' }";
+    let project = Project::new().with_file("hook.toml", request).with_file("quotes.py", include_str!("quotes.py"));
+    let line = "exec --seeds 1 --no-shrink --out out --http hook.toml -- python3 quotes.py {listen}";
+    let text = project.assert_run(line, exit::FAILED, "unknown-in-body (hidden)");
+    assert!(text.contains("unknown-in-output") && !text.contains("planted"), "{text}");
+    assert_in_no_file(&project, "-E 'planted|unknown-in'");
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn an_unchanged_file_of_the_image_is_not_copied_to_the_output() {
+    let project = Project::new();
+    std::fs::create_dir(project.path("image")).unwrap();
+    let project = project.with_file("image/key", "planted-key").with_file("image/state", "old");
+    let script = format!("echo new >state; sync\n{}", include_str!("markers.sh"));
+    let project = project.with_file("program.sh", &script);
+    let line = "exec --seeds 1 --no-shrink --image image --out out -- sh program.sh nosync";
+    project.assert_run(line, exit::FAILED, "after crash");
+    assert!(project.path("out/exec-0/acted-once-files/state").exists());
+    assert_in_no_file(&project, "planted-key");
+}

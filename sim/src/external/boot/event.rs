@@ -18,6 +18,9 @@ use std::fmt;
 use std::process::ExitStatus;
 use std::sync::Arc;
 
+/// The altered field of a replay whose signature is spelled in another way.
+pub const SIGNATURE_SPELLING: &str = "the spelling of its signature";
+
 /// What happened at a node.
 #[derive(Clone, Debug)]
 pub enum Step {

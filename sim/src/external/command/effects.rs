@@ -21,6 +21,14 @@ impl ExternalProgram {
         self.effects_command.as_ref()
     }
 
+    /// The words of `acted.command`, or none.
+    pub fn effects_words(&self) -> &[String] {
+        match self.http.as_ref().map(|file| &file.acted) {
+            Some(Acted::Command(words)) => words,
+            _ => &[],
+        }
+    }
+
     /// Fails if `acted.command` has a placeholder that would lead nowhere.
     pub(super) fn check_effects_placeholders(&self) -> Result<(), String> {
         let Some(command) = &self.effects_command else { return Ok(()) };

@@ -14,6 +14,7 @@ use crate::external::files::trace;
 use crate::external::preload::{clock, library};
 use crate::external::system::confinement::{Allowed, Confinement};
 use crate::external::system::port::{self, Ports};
+use crate::external::system::secrets::hide_in_output;
 use crate::external::system::user::User;
 use crate::external::system::workspace;
 use line::CommandLine;
@@ -161,6 +162,7 @@ impl ExternalProgram {
     /// If the text is malformed, or no argument of the program has `{listen}`.
     pub fn set_http(&mut self, path: &Path, text: &str) -> Result<(), SetupError> {
         let file = self.http.insert(RequestFile::read(path, text).map_err(SetupError::Http)?);
+        hide_in_output(&file.hidden_values());
         self.effects_command = effects::find_command(file).map_err(SetupError::Http)?;
         if !self.command_line.has_placeholder(port::LISTEN_PLACEHOLDER) {
             let reason = "the service must listen on 127.0.0.1:{listen}, so one of its arguments after `--` \
@@ -242,7 +244,8 @@ impl ExternalProgram {
             ));
         }
         let paths = self.allowed.iter().flat_map(absolute).filter_map(|path| resolve_links(&path));
-        let allowed = Allowed::new(paths.collect()).map_err(|(path, reason)| SetupError::Allowed(path, reason))?;
+        let allowed =
+            Allowed::new(paths.collect()).map_err(|(path, reason)| SetupError::Allowed(path, reason))?;
         let files = vec![(library::confined_path(), library::CODE)];
         Confinement::start(workspace, allowed, files).map_err(SetupError::Confinement)
     }

@@ -2,8 +2,10 @@
 
 use super::overtaking::Overtaking;
 use super::record::{Call, Decision};
+use super::shared_key::SharedKey;
 use super::story::Handling;
 use crate::external::command::settings::Config;
+use crate::external::command::{ExternalProgram, Role};
 use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
 use crate::outcome::Outcome;
@@ -63,7 +65,9 @@ pub struct Diagnosis {
     pub repetition: Option<String>,
     /// A sentence if the packet numbers had wrapped.
     pub(super) wrap: Option<String>,
-    /// A sentence if another sender had used the message's key.
+    /// It is stated only once an experiment has confirmed it.
+    pub(super) suspected_key: Option<SharedKey>,
+    /// A sentence if the message fails because another sender had used its key.
     pub(super) shared_key: Option<String>,
     /// The files that the most relevant crash left.
     pub(super) files: Option<Arc<Directory>>,
@@ -143,9 +147,16 @@ impl Diagnosis {
         describe_forgetting(plan, age_us, self.usual_request_us, stop)
     }
 
-    /// If a newer message overtook the lost one, runs `plan` without the newer messages, and gives `cause` the advice
+    /// If another message may explain the lost one, runs `plan` without that influence, and gives `cause` the advice
     /// that this supports.
-    pub fn test_overtaking(&mut self, plan: &Plan, stop: &Arc<AtomicBool>, cause: &mut Vec<String>) {
+    pub fn test_other_messages(&mut self, plan: &Plan, stop: &Arc<AtomicBool>, cause: &mut Vec<String>) {
+        if let Some(key) = self.suspected_key.take().filter(|key| key.is_cause(plan, stop)) {
+            self.overtaking.take_if(|_| key.explains_overtaking);
+            self.crashes.retain(|sentence| !key.other_advice.contains(sentence));
+            cause.retain(|sentence| !key.other_advice.contains(sentence));
+            cause.insert(0, key.sentence.clone());
+            self.shared_key = Some(key.sentence);
+        }
         let Some(overtaking) = self.overtaking.take() else { return };
         match overtaking.is_cause(plan, stop) {
             Some(true) => *cause = [vec![OVERTAKING_ADVICE.to_owned()], self.describe_message()].concat(),
@@ -171,12 +182,17 @@ impl Diagnosis {
     }
 
     /// Creates `folder` with the files that the crash left. Returns false if no traced crash preceded the
-    /// violation.
+    /// violation. The files of `--image` that the run has not changed are left out, because they can hold secrets.
     ///
     /// # Errors
     /// If `folder` exists or cannot be written.
     pub fn write_files(&self, folder: &Path) -> std::io::Result<bool> {
-        self.files.as_ref().map_or(Ok(false), |files| files.write_to(folder).map(|()| true))
+        let Some(files) = &self.files else { return Ok(false) };
+        let mut files = Directory::clone(files);
+        if let Some(image) = ExternalProgram::installed().and_then(|program| program.image(Role::Server)) {
+            files.remove_files_if(|bytes| image.has_file_with(bytes));
+        }
+        files.write_to(folder).map(|()| true)
     }
 }
 

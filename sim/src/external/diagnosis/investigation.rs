@@ -12,9 +12,10 @@ use super::evidence::{Diagnosis, Incident};
 use super::history::History;
 use super::invariants::NoExit;
 use super::narrator::{self, Account};
-use super::packets::{describe_lost_reply, describe_shared_key, describe_wrap};
+use super::packets::{describe_lost_reply, describe_wrap};
 use super::record::{Acceptance, Crash, Decision, Record, ServerUse};
 use super::service_invariants::Acknowledged;
+use super::shared_key::SharedKey;
 use super::story::Story;
 use crate::external::boot::event::{ProgramEvent, Step};
 use crate::external::command::ExternalProgram;
@@ -129,8 +130,8 @@ impl Investigation {
             // A refusal can be judged late, at the decision of another node.
             let is_own = Some(violating.node) == violation.node;
             let incident = is_own.then_some(Incident { message, earlier: None, violating });
-            let shared_key = describe_shared_key(&self.record, message);
-            let mut diagnosis = Diagnosis { incident, shared_key, ..self.diagnosis_at_node(violation) };
+            let suspected_key = SharedKey::find(&self.record, message);
+            let mut diagnosis = Diagnosis { incident, suspected_key, ..self.diagnosis_at_node(violation) };
             if violation.invariant == Acknowledged::ID {
                 diagnosis.crashes.extend(describe_lost_reply(&self.record, message));
             }

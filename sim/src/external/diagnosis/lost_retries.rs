@@ -174,7 +174,7 @@ impl<'a> Experiments<'a> {
         }
         let action = self.add_messages(&mut plan, self.cut_us, count);
         let replay_us = self.cut_us + self.interval_us * u64::from(count);
-        let selection = ReplaySelection { latest: DUPLICATED, older: false, altered: false };
+        let selection = ReplaySelection::latest(DUPLICATED);
         self.add_action(&mut plan, replay_us, &Act::ReplayAccepted(selection));
         plan.actions.last_mut().expect("an action was just added").node = packet.to;
         let Some(record) = self.finish(plan, replay_us, stop) else { return Judgement::Unknown };

@@ -15,6 +15,7 @@ mod overtaking;
 mod packets;
 mod record;
 pub(super) mod service_invariants;
+mod shared_key;
 mod small_cases;
 mod story;
 

@@ -4,9 +4,10 @@
 use super::acceptances::describe_expired_lock;
 use super::evidence::{Diagnosis, Incident, SuspectCall};
 use super::overtaking::Overtaking;
-use super::packets::describe_shared_key;
 use super::record::{Acceptance, Call, Crash, Exit, Record, ServerUse};
+use super::shared_key::SharedKey;
 use super::story::{Handling, Story};
+use crate::external::boot::event::SIGNATURE_SPELLING;
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::NO_RESPONSE;
 use crate::external::node::http::{TIMED_OUT, provider};
@@ -94,21 +95,21 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         || (is_lost && story.ends_with_lost_reply())
         || matches!(fact, Fact::NeverAcknowledged { has_effect: true, .. });
     let mut overtaking = None;
-    let mut shared_key = None;
+    let mut suspected_key = None;
     if is_missing && !has_evidence {
         let decisive = if is_lost { first } else { &story.requests[story.requests.len() - 1] };
         let precedes_fault = story.has_struck_work() || crash_after(story.record, decisive, None).is_some();
         overtaking = Overtaking::find(story, decisive, precedes_fault);
         // A fault that struck the message's own request is the likelier cause.
         if interrupted.is_none() && first.request.disk_error.is_none() {
-            shared_key = describe_shared_key(story.record, story.message);
+            suspected_key = SharedKey::find(story.record, story.message);
         }
-        if shared_key.is_some() {
-            // The other sender's request may be newer too, but its key explains the loss.
+        if let Some(key) = &mut suspected_key {
             let sender = |message| story.record.messages[&message].sender;
-            overtaking.take_if(|found| sender(found.newer.message) != sender(story.message));
+            key.explains_overtaking =
+                overtaking.as_ref().is_some_and(|found| sender(found.newer.message) != sender(story.message));
             if !precedes_fault {
-                sentences.clear();
+                key.other_advice.clone_from(&sentences);
             }
         }
     }
@@ -121,7 +122,7 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
     let diagnosis = Diagnosis {
         has_evidence,
         overtaking,
-        shared_key,
+        suspected_key,
         crashes: sentences,
         stderr,
         incident: Some(incident),
@@ -242,6 +243,11 @@ fn explain_surplus(story: &Story<'_>, first: &Handling, second: &Handling, crash
             crash.node
         );
         return (vec![sentence], Some(crash));
+    }
+    if second.request.altered == Some(SIGNATURE_SPELLING) {
+        return advice(
+            "a replay spelled its signature in another valid way, so look for an id that is the text of the signature",
+        );
     }
     if second.request.altered.is_some() {
         return advice(

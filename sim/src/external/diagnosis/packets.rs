@@ -1,9 +1,7 @@
 //! Compares the packets that a program has got.
 
-use super::record::{Record, Request};
+use super::record::Record;
 use crate::external::boot::event::PacketFields;
-use crate::external::command::ExternalProgram;
-use crate::external::command::request_file::{Acted, RequestFile};
 use crate::plan::keys::program::EXEC;
 use crate::units::MessageId;
 
@@ -47,45 +45,4 @@ pub fn describe_wrap(record: &Record, message: MessageId) -> Option<String> {
     // A sender uses at most half of the range, so numbers that are further apart are on both sides of the wrap.
     let has_wrapped = numbers.clone().max()? - numbers.min()? > highest / 2;
     has_wrapped.then(|| format!("the numbers from {sender} had crossed their wrap from {highest} to 0"))
-}
-
-/// A sentence if another sender had used the key of a message that was not acted on. There is none if the program has
-/// shown that it tells such messages apart.
-pub fn describe_shared_key(record: &Record, message: MessageId) -> Option<String> {
-    let key = ExternalProgram::http().map_or(Some("`number`".to_owned()), RequestFile::shared_key_field)?;
-    let sender = |request: &Request| record.messages[&request.message].sender;
-    // With `acted.command`, an acceptance is only presumed, and a write is better evidence.
-    let is_presumed = ExternalProgram::http().is_some_and(|file| matches!(file.acted, Acted::Command(_)));
-    let was_accepted = |request: &&Request| {
-        if is_presumed {
-            request.message != message
-                && (request.file_writes > 0 || !request.server_use.work.changed.is_empty())
-        } else {
-            !record.messages[&request.message].acceptances.is_empty()
-        }
-    };
-    let find_rival = |own: &Request| {
-        record.requests.iter().find(|other| {
-            other.asked_at <= own.asked_at
-                && other.fields.number == own.fields.number
-                && sender(other) != sender(own)
-                && (other.node == own.node || record.server.is_some())
-        })
-    };
-    let own = &record.requests[*record.messages.get(&message)?.requests.first()?];
-    let rival = find_rival(own)?;
-    let tells_apart = record
-        .requests
-        .iter()
-        .filter(was_accepted)
-        .any(|request| find_rival(request).filter(was_accepted).is_some());
-    if tells_apart || was_accepted(&own) {
-        return None;
-    }
-    Some(format!(
-        "another sender's request had the same key: {} had sent {} in {key} (t={}), so look for a key that does not include its sender",
-        sender(rival)?,
-        rival.fields.number,
-        rival.asked_at
-    ))
 }

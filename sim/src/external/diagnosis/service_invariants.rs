@@ -5,7 +5,7 @@ use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::{NO_RESPONSE, RequestFile};
 use crate::external::node::http::judge::{MATCHED, NOT_LOST, UNMATCHED};
 use crate::external::node::http::{Counted, Matched, TIMED_OUT};
-use crate::external::node::replies::RetriesEnded;
+use crate::external::node::replies::{ExchangeEnd, MAX_LAST_REPLIES, RetriesEnded};
 use crate::figures::Span;
 use crate::outcome::Violation;
 use crate::program::plan_fields::PlanFields;
@@ -133,8 +133,8 @@ impl Judge for Acknowledged {
     const STATES: &'static str = "An HTTP service acknowledges each message before its sender gives up. \
         After the last fault, a sender retries for the request file's `retries_for`, or for \
         server.recovery_ms if the file has none. If you set both, the shorter applies. \
-        If the sender of a program retries until it gets a reply, and that reply was lost, one of its next three retries \
-        after the last fault gets one.";
+        If the sender of a program retries until it gets a reply, and that reply was lost, it stops once the faults \
+        have ended: one of every three retries gets a reply, and it needs at most eight replies.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Response { status: TIMED_OUT, .. }) = event.seen() {
@@ -165,13 +165,20 @@ impl Judge for Acknowledged {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        if let Some(&RetriesEnded { message, is_answered }) = value.downcast_ref() {
+        if let Some(&RetriesEnded { message, end }) = value.downcast_ref() {
             found.checked();
-            if !is_answered {
-                let problem = "was accepted and its reply was lost, but no retry gets a reply, so its sender would \
-                    resend it for ever; reply to a duplicate too";
-                report(found, node, message, problem.to_owned());
-            }
+            let problem = match end {
+                ExchangeEnd::SenderStopped => return,
+                ExchangeEnd::NoReply => {
+                    "no retry gets a reply, so its sender would resend it for ever; reply to a duplicate too"
+                        .to_owned()
+                }
+                ExchangeEnd::IgnoredReplies => format!(
+                    "its sender still resends it after {MAX_LAST_REPLIES} more replies without faults; the reply to a \
+                     duplicate must be one that the sender waits for"
+                ),
+            };
+            report(found, node, message, format!("was accepted and its reply was lost, but {problem}"));
         } else if let Some(Counted { acknowledged, unacknowledged, .. }) = value.downcast_ref() {
             (0..*acknowledged).for_each(|_| found.checked());
             self.unacknowledged.clone_from(unacknowledged);

@@ -53,6 +53,12 @@ impl Directory {
         self.highest_id = self.highest_id.max(id);
     }
 
+    /// Removes the files whose contents are selected, with all their names.
+    pub fn remove_files_if(&mut self, is_selected: impl Fn(&FileBytes) -> bool) {
+        self.files.retain(|_, content| !is_selected(&content.bytes));
+        self.entries.retain(|_, id| id.is_none_or(|id| self.files.contains_key(&id)));
+    }
+
     /// The file at `path`. `None` if the path is missing or is a directory.
     pub fn id(&self, path: &str) -> Option<FileId> {
         *self.entries.get(path)?

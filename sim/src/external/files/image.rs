@@ -68,6 +68,12 @@ impl Image {
             .any(|entry| entry.bytes.is_none() && file_name::decode(entry.path.as_str()) == wanted)
     }
 
+    /// Whether one of its files has these contents, which are not empty. The name is ignored, because a program may
+    /// rename or copy a file.
+    pub fn has_file_with(&self, bytes: &FileBytes) -> bool {
+        *bytes != FileBytes::default() && self.entries.iter().any(|entry| entry.bytes.as_ref() == Some(bytes))
+    }
+
     /// Adds every file and directory to a node's disk, as already durable.
     pub fn copy_to(&self, disk: &mut Disk) {
         for ImageEntry { path, bytes } in &self.entries {

@@ -28,7 +28,7 @@ const REPLIES_AHEAD: u64 = 4;
 const RACE_STAGES: u32 = 4;
 
 /// During an outage, the two latest accepted packets of each sender are replayed unchanged.
-const REPLAYED_IN_OUTAGE: ReplaySelection = ReplaySelection { latest: 2, older: false, altered: false };
+const REPLAYED_IN_OUTAGE: ReplaySelection = ReplaySelection::latest(2);
 
 /// A message of the workload, at which an attack or a fault is aimed.
 #[derive(Clone, Copy)]

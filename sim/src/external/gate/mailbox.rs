@@ -35,6 +35,13 @@ impl<T> Mailbox<T> {
         }
     }
 
+    /// Makes the selected items arrive by `due`, in their order.
+    pub fn hasten(&mut self, due: SimTime, is_selected: impl Fn(&T) -> bool) {
+        for (planned, item) in std::mem::take(&mut self.items) {
+            self.post(if is_selected(&item) { planned.min(due) } else { planned }, item);
+        }
+    }
+
     pub fn first_due(&self) -> Option<SimTime> {
         self.items.front().map(|(due, _)| *due)
     }

@@ -247,6 +247,17 @@ impl Gate {
         self.record_delay(replica, due);
     }
 
+    /// Ends the hold of a replica's connection early.
+    fn release_held_reply(&mut self, replica: NodeId) {
+        let arrival = self.sample_arrival(replica);
+        let route = self.route(replica);
+        if let Some((connection, _)) = route.held.take() {
+            route.replies.hasten(arrival, |item| item.connection() == connection);
+            let last_reply_due = &mut route.last_reply_due[connection.server_index];
+            *last_reply_due = arrival.max(*last_reply_due);
+        }
+    }
+
     /// The shortest jump of the server's clocks that its replicas allow. Otherwise idle workers, whose blocking calls
     /// time out every second, would need a turn for each second of a long wait. It is half of their jump, so that the
     /// server's timeouts still come before those of its clients.

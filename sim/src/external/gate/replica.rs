@@ -100,7 +100,10 @@ impl Replica {
 
     /// Records which packets the replica is deciding, and whether its calls skip their latency.
     pub fn set_requests(&mut self, messages: Vec<MessageId>, is_instant: bool) {
+        let released =
+            with_world(&self.peer, |world| holds::record_requests(world, self.peer.id(), &messages));
         with_peer_gate(&self.peer, |gate| {
+            released.into_iter().for_each(|other| gate.release_held_reply(other));
             let route = gate.route(self.peer.id());
             route.messages.clone_from(&messages);
             route.is_instant = is_instant;

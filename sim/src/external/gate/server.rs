@@ -18,6 +18,7 @@ use crate::external::process::{Process, Turn, TurnEnd, pace};
 use crate::external::system::port::{self, Port, Ports};
 use crate::external::system::socket::{Received, Socket};
 use crate::external::work::{self, Activity, WorkFault};
+use crate::program::attacks::holds::HeldReply;
 use crate::program::attacks::{holds, races};
 use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
@@ -321,9 +322,13 @@ impl Server {
         let starts_race =
             !bytes.is_empty() && with_world(peer, |world| races::copy_after_call(world, to, &messages));
         if !bytes.is_empty()
-            && let Some(until) = with_world(peer, |world| holds::hold_reply(world, to, &messages))
+            && let Some(HeldReply { until, released }) =
+                with_world(peer, |world| holds::hold_reply(world, to, &messages))
         {
-            with_peer_gate(peer, |gate| gate.route(to).held = Some((connection, until)));
+            with_peer_gate(peer, |gate| {
+                gate.route(to).held = Some((connection, until));
+                released.into_iter().for_each(|other| gate.release_held_reply(other));
+            });
         }
         with_peer_gate(peer, |gate| {
             if starts_race {

@@ -67,10 +67,13 @@ fn is_mysql_login(bytes: &[u8]) -> bool {
     is_packet && (*sequence > 0 || payload.first() == Some(&CHANGE_USER))
 }
 
-/// The first line and the body of an HTTP message. Any of its headers may hold a key.
+/// The first line of an HTTP message, and the body of a request. Any header, or the body of a response, may hold a key.
 fn http_words(bytes: &[u8]) -> Option<Vec<u8>> {
     let find = |part: &[u8]| bytes.windows(part.len()).position(|window| window == part);
     let first_line = &bytes[..find(b"\r\n")?];
+    if first_line.starts_with(b"HTTP/1.") {
+        return Some(first_line.to_vec());
+    }
     let is_http = first_line.split(|byte| *byte == b' ').any(|word| word.starts_with(b"HTTP/1."));
     is_http.then(|| [first_line, &bytes[find(b"\r\n\r\n").unwrap_or(bytes.len())..]].concat())
 }
@@ -204,6 +207,7 @@ mod tests {
             (b"p\0\0\0\x0bsecret\0", "(hidden)"),
             (b"\x06\0\0\x01secret", "(hidden)"),
             (b"POST /pay HTTP/1.1\r\nX-Key: secret\r\n\r\n{}", "POST /pay HTTP/1.1 {}"),
+            (b"HTTP/1.1 200 OK\r\n\r\nsecret", "HTTP/1.1 200 OK"),
             (b"Authorization: Bearer secret\r\n", "Authorization: (hidden)"),
             (br#"CONNECT {"user":"a","pass":"secret"}"#, r#"CONNECT {"user":"a","pass (hidden)"#),
             (b"SET url redis://:secret@host\r\n", "SET url redis (hidden)"),

@@ -8,6 +8,7 @@
 mod disk_errors;
 pub(super) mod http;
 pub(super) mod progress;
+pub(super) mod reasons;
 pub(super) mod replies;
 mod requests;
 mod service;
@@ -24,12 +25,11 @@ use crate::external::command::{ExternalProgram, Role};
 use crate::external::gate::replica::Replica;
 use crate::external::protocol::{NumberBits, Opened, wire};
 use crate::external::system::port::{Port, Ports};
-use crate::external::system::secrets::masked;
 use crate::program::plan_fields::PlanFields;
 use crate::program::tested_topics::TopicReport;
-use crate::program::{Abilities, Peer};
+use crate::program::{Abilities, Peer, clock_leads_ms};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::units::{MessageId, NodeId};
+use crate::units::{ActionId, MessageId, NodeId};
 use crate::untested::Topic;
 use crate::world::World;
 use crate::world::run_state::Part;
@@ -37,9 +37,7 @@ use disk_errors::DiskErrors;
 use http::Service;
 use http::deliveries::Deliveries;
 use requests::Pending;
-use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// The kinds of fault that cannot be tested unless the program's system calls are traced. If tracing is off,
@@ -79,6 +77,10 @@ struct ProgramNode {
     /// Whether a sender has stopped waiting for this boot of a service.
     has_timed_out: bool,
     disk_errors: DiskErrors,
+    /// See [`PlanFields::renumbered_sender`].
+    renumbered_sender: Option<NodeId>,
+    /// See [`clock_leads_ms`].
+    clock_leads_ms: SortedMap<ActionId, u64>,
 }
 
 pub async fn run(peer: Peer, has_server: bool) {
@@ -97,6 +99,8 @@ pub async fn run(peer: Peer, has_server: bool) {
         ran_ahead: Duration::ZERO,
         has_timed_out: false,
         disk_errors: DiskErrors::default(),
+        renumbered_sender: with_world(&peer, |world| PlanFields::of(&world.plan).renumbered_sender),
+        clock_leads_ms: with_world(&peer, |world| clock_leads_ms(&world.plan)),
         peer,
     };
     let Err(stop) = node.serve(has_server).await;
@@ -151,7 +155,8 @@ impl ProgramNode {
         if declarations.numbers_wrap && !declarations.can_reach_wrap() {
             return Err("the declaration numbers_wrap needs number_bits below 53".to_owned().into());
         }
-        let reasons: Vec<_> = declarations.expected_refusals.iter().flatten().cloned().map(intern).collect();
+        let reasons: Vec<_> =
+            declarations.expected_refusals.iter().flatten().cloned().map(reasons::name_of).collect();
         let mut abilities = Abilities::new().expected_refusals(&reasons);
         if declarations.authenticates {
             abilities = abilities.authenticates(wire::forged);
@@ -191,6 +196,9 @@ impl ProgramNode {
         for report in ExternalProgram::http().into_iter().flat_map(topic_reports) {
             self.peer.observe(&report);
         }
+        if self.service.is_none() {
+            self.peer.observe(&TopicReport::Applies(Topic::SenderAhead));
+        }
         self.peer.observe(&TopicReport::Applies(Topic::DroppedPages));
         if !is_traced() {
             for topic in TOPICS_THAT_NEED_TRACING {
@@ -217,6 +225,9 @@ fn topic_reports(file: &RequestFile) -> Vec<TopicReport> {
     if !file.has_unsigned() {
         reports.push(TopicReport::Unavailable(Topic::AlteredReplays));
     }
+    if file.has_stamp() {
+        reports.push(TopicReport::Unavailable(Topic::SenderAhead));
+    }
     if file.acknowledged.is_none() {
         reports.push(TopicReport::Unavailable(Topic::Loss));
     } else if file.is_retried() {
@@ -232,14 +243,4 @@ fn topic_reports(file: &RequestFile) -> Vec<TopicReport> {
 fn reserve_ports() -> Result<Vec<Port>, String> {
     let uses_port = ExternalProgram::installed().is_some_and(|program| program.uses_port(0));
     (0..server_count().max(uses_port.into())).map(|_| Port::reserve()).collect()
-}
-
-/// Events and metrics need static names, so each distinct reason is leaked once.
-fn intern(reason: String) -> &'static str {
-    static REASONS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let reason = String::from_utf8_lossy(&masked(reason.as_bytes())).into_owned();
-    let mut reasons = REASONS.lock().unwrap_or_else(PoisonError::into_inner);
-    let reason = reasons.get(reason.as_str()).copied().unwrap_or_else(|| reason.leak());
-    reasons.insert(reason);
-    reason
 }

@@ -1,11 +1,12 @@
 //! Turns work into requests, and answers into decisions. [`protocol`](crate::external::protocol) defines the
 //! requests and answers, and [`http`](super::http) those of a service.
 
+use super::ProgramNode;
+use super::reasons::{self, intern};
 use super::replies::Reply;
-use super::{ProgramNode, intern};
-use crate::external::boot::event::{PacketFields, Step};
+use crate::external::boot::event::{PacketFields, SIGNATURE_SPELLING, Step};
 use crate::external::boot::sessions::Session;
-use crate::external::boot::{SEED_PURPOSE, Stop};
+use crate::external::boot::{SEED_PURPOSE, Stop, with_world};
 use crate::external::command::ExternalProgram;
 use crate::external::command::request_file::RequestFile;
 use crate::external::protocol::numbering::Numbering;
@@ -33,6 +34,9 @@ const MAX_PACKETS_BEFORE_WRAP: u64 = 6;
 /// The purpose of the random number that selects how many it sends.
 const WRAP_PURPOSE: u64 = SEED_PURPOSE + 1;
 
+/// What an experiment adds to the numbers of one sender. No other sender counts this far.
+const RENUMBERING_SHIFT: u64 = 1 << 20;
+
 /// A request that the program has not answered.
 pub struct Pending {
     pub task: Task,
@@ -41,7 +45,7 @@ pub struct Pending {
     pub since: Duration,
     /// The message of its packet, unless that is forged.
     message: Option<MessageId>,
-    /// Whether it is a forgery whose signature does not even have the right form.
+    /// Whether its signature does not have the form that the sender gives it.
     pub has_malformed_signature: bool,
 }
 
@@ -69,8 +73,16 @@ pub struct Outgoing {
     reply: Reply,
 }
 
+fn has_unusual_signature(packet: &Packet) -> bool {
+    packet.spelling().is_some()
+        || packet.signature_defect().is_some_and(|defect| defect != SignatureDefect::Wrong)
+}
+
 /// The field in which the program gets this packet altered, if it does.
 fn altered_field(header: &Header) -> Option<&'static str> {
+    if header.http.spelling.is_some() {
+        return Some(SIGNATURE_SPELLING);
+    }
     if header.unsigned == 0 {
         return None;
     }
@@ -158,8 +170,7 @@ impl ProgramNode {
         }
         let number = self.request_count;
         self.request_count += 1;
-        let defect = if let Task::Decide(packet) = &task { packet.signature_defect() } else { None };
-        let has_malformed_signature = defect.is_some_and(|defect| defect != SignatureDefect::Wrong);
+        let has_malformed_signature = matches!(&task, Task::Decide(packet) if has_unusual_signature(packet));
         self.pending
             .insert(number, Pending { task, text, since: self.elapsed(), message, has_malformed_signature });
         self.publish_requests();
@@ -205,6 +216,19 @@ impl ProgramNode {
         })
     }
 
+    /// How far the clock of its sender is ahead, if that is not a node.
+    pub(super) fn clock_lead_ms(&self, message: MessageId) -> Option<u64> {
+        self.clock_leads_ms.get(&message.action).copied()
+    }
+
+    /// A sender that is ahead has an id of its own, because a receiver may distrust whatever it sends later.
+    fn sender_of(&self, message: &Message) -> u16 {
+        match self.clock_lead_ms(message.id) {
+            Some(_) => with_world(&self.peer, |world| world.plan.nodes.len() as u16),
+            None => self.peer.id().0,
+        }
+    }
+
     fn prepare_to_send(&self, message: Message) -> Outgoing {
         let stable_id = self
             .declarations
@@ -237,7 +261,7 @@ impl ProgramNode {
         let text = self.to_json(&Request::Send {
             at_ms: outgoing.stamp_ms,
             to: message.to.0,
-            message: outgoing.stable_id.map(|id| wire::message_field(self.peer.id().0, id)),
+            message: outgoing.stable_id.map(|id| wire::message_field(self.sender_of(&message), id)),
             reply: if let Reply::Passed(reply) = &outgoing.reply { Some(reply.clone()) } else { None },
             skip_to: message.skip_to(),
         });
@@ -247,6 +271,15 @@ impl ProgramNode {
     fn ask_to_decide(&mut self, mut packet: Packet) -> u64 {
         let mut header = Wire::decode(&packet.bytes).header(&self.declarations);
         header.http.signature_defect = packet.signature_defect();
+        header.http.spelling = packet.spelling();
+        if self.renumbered_sender == Some(NodeId(header.from)) {
+            let range = self.declarations.max_number() + 1;
+            header.number = (header.number + RENUMBERING_SHIFT.min(range / 4)) % range;
+        }
+        // It may be refused, as a packet that another has overtaken may.
+        if self.clock_lead_ms(packet.id()).is_some() {
+            packet = packet.overtaken();
+        }
         let text = match &self.service {
             Some(service) => {
                 header.stamp_ms += self.queue_time_ms(&packet);
@@ -314,7 +347,7 @@ impl ProgramNode {
                 self.decide(packet, decision?);
             }
             Some(Task::Respond(_)) | None => {
-                return Err(format!("the answer {} is for no request in progress", excerpt(line)).into());
+                return Err(format!("an answer{} is for no request in progress", excerpt(line)).into());
             }
         }
         Ok(())
@@ -336,6 +369,7 @@ impl ProgramNode {
             if matches!(outgoing.reply, Reply::Passed(_)) && message.is_repeat {
                 self.record_acknowledgement();
             }
+            self.end_exchange(message.id);
             return self.peer.withhold(&message);
         };
         // A retry may reuse a number of its own message, so `exec/number-once` must not see that number
@@ -361,11 +395,11 @@ impl ProgramNode {
             message = message.without_skip();
         }
         let wire = Wire {
-            from: self.peer.id().0,
+            from: self.sender_of(&message),
             to: message.to.0,
             number,
             sends: self.declarations.sends,
-            stamp_ms,
+            stamp_ms: stamp_ms + self.clock_lead_ms(message.id).unwrap_or(0),
             // A retry echoes the token with which the receiver challenged the previous copy.
             token: message.challenge(),
             message: stable_id,
@@ -381,19 +415,21 @@ impl ProgramNode {
         self.send_packet(&message, wire.encode(message.bytes));
     }
 
-    fn decide(&self, packet: Packet, Decision { verdict, reply }: Decision) {
+    fn decide(&self, packet: Packet, Decision { verdict, mut reply }: Decision) {
         if matches!(verdict, Verdict::Refuse { .. }) && packet.copy != REPLAYED {
             self.boot.report(Step::Stderr(self.boot.with_session(Session::stderr)));
             self.compare_files(packet.id());
             self.peer.observe(&Refusing { packet: packet.as_recorded(), has_reply: reply.is_some() });
-            self.follow_lost_reply(&packet, reply.is_some());
+            self.follow_lost_reply(&packet, &mut reply);
         }
         if let Some(reply) = reply {
             self.peer.reply(&packet, reply.to_string().into());
         }
         match verdict {
             Verdict::Accept => self.peer.act(packet),
-            Verdict::Refuse { reason } => self.peer.refuse(packet, reason.map_or(UNSPECIFIED_REASON, intern)),
+            Verdict::Refuse { reason } => {
+                self.peer.refuse(packet, reason.map_or(UNSPECIFIED_REASON, reasons::name_of))
+            }
             Verdict::Challenge { token: Number(token) } => self.peer.challenge(packet, token),
         }
     }

@@ -4,11 +4,12 @@
 //! without one is a refusal until a line comes. With `acted.command`, the first successful response counts as the
 //! act, and the counts of the effects show whether that was true.
 
+use super::ProgramNode;
 use super::http::deliveries::{Deliveries, Delivery, Forgery, Named};
 use super::http::history::{Answer, AttemptState, Count, History, Moment};
 use super::http::{Response, ServiceOutput, TIMED_OUT, counts, file_with_effects, provider};
+use super::reasons::intern;
 use super::requests::Task;
-use super::{ProgramNode, intern};
 use crate::external::boot::event::{Excuse, Step};
 use crate::external::boot::sessions::Session;
 use crate::external::command::ExternalProgram;

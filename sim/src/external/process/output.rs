@@ -71,7 +71,7 @@ impl ProcessOutput {
     pub fn next_line(&mut self) -> Result<Option<Vec<u8>>, String> {
         if !self.is_log() && self.answers.pending().len() > MAX_ANSWER_BYTES {
             let start = excerpt(self.answers.pending());
-            return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes: {start}"));
+            return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes{start}"));
         }
         Ok(self.answers.next_line().map(<[u8]>::to_vec))
     }

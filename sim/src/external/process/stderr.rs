@@ -2,7 +2,8 @@
 
 use crate::external::system::file_name::{escape, is_unprintable};
 use crate::external::system::pipe::Lines;
-use crate::external::system::secrets::masked;
+use crate::external::system::secrets::{masked, split_quotations};
+use crate::run::OUTPUT_SEPARATOR;
 use std::collections::VecDeque;
 
 const FIRST_LINES: usize = 8;
@@ -12,11 +13,8 @@ const MAX_LINE_BYTES: usize = 1_000;
 /// A line is cut only after its secrets are hidden, so more of it is kept until then.
 const MAX_UNFINISHED_BYTES: usize = 16 * MAX_LINE_BYTES;
 
-/// Precedes each line of standard error in the reason for aborting a run.
-const SEPARATOR: &str = "\nstderr: ";
-
 /// Makes output printable as one line.
-fn printable(bytes: &[u8]) -> String {
+pub fn printable(bytes: &[u8]) -> String {
     escape(bytes, |character| character != '\t' && is_unprintable(character))
 }
 
@@ -80,15 +78,22 @@ pub fn mentions_certificate(stderr: &[String]) -> bool {
 }
 
 /// Joins the cause of an aborted run and the program's standard error, because a run's error is a single
-/// string.
+/// string. What the cause quotes of the program's answers becomes further lines of output.
 pub fn join_abort_reason(cause: &str, stderr: &[String]) -> String {
-    stderr.iter().fold(printable(&masked(cause.as_bytes())), |reason, line| reason + SEPARATOR + line)
+    let (cause, quotations) = split_quotations(cause);
+    let shown = |text: &str| printable(&masked(text.as_bytes()));
+    let answers = quotations.into_iter().map(|text| format!("[answer: {}]", shown(text)));
+    stderr
+        .iter()
+        .cloned()
+        .chain(answers)
+        .fold(shown(&cause), |reason, line| reason + OUTPUT_SEPARATOR + &line)
 }
 
 /// Splits the reason for which a run was aborted into its cause and the lines of the program's standard
 /// error.
 pub fn split_abort_reason(reason: &str) -> (&str, Vec<&str>) {
-    let mut parts = reason.split(SEPARATOR);
+    let mut parts = reason.split(OUTPUT_SEPARATOR);
     (parts.next().unwrap_or_default(), parts.collect())
 }
 

@@ -159,7 +159,7 @@ impl Protection for Supervised {
         }
         // These keys have become other parts of the plan. In the configuration, a report would name them as part of
         // a failure.
-        for name in ["overlaps", "disk_errors", "lost_replies"] {
+        for name in ["overlaps", "disk_errors", "lost_replies", "sender_ahead_ms"] {
             draft.config.change(|config: &mut Map<String, Value>| _ = config.shift_remove(name));
         }
     }

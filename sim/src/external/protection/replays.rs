@@ -1,11 +1,13 @@
 //! Adds replay attacks to a plan, aimed at the packets that a program is most likely to forget after a crash
 //! or an expiry. Real processes run too slowly for random replays to find those packets.
 
+use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
 use crate::external::command::settings::sample;
 use crate::plan::keys::program::EXEC;
 use crate::plan::{Draft, FaultKind, When};
 use crate::program::attacks::ReplaySelection;
-use crate::program::attacks::after_faults::add_horizon_replays;
+use crate::program::attacks::after_faults::{add_horizon_replays, add_sender_ahead};
 use crate::program::attacks::generate::{final_replay_count, replay_after_faults};
 use crate::program::{Act, add_action};
 
@@ -16,7 +18,7 @@ const ALTERED_REPLAYS: u32 = 2;
 /// horizon.
 pub fn generate(draft: &mut Draft) {
     let recent_count: u32 = sample(draft, &EXEC.recent_replays);
-    let recent = ReplaySelection { latest: recent_count, older: false, altered: false };
+    let recent = ReplaySelection::latest(recent_count);
     if recent_count > 0 {
         replay_after_timed_crashes(draft, recent);
     }
@@ -24,7 +26,17 @@ pub fn generate(draft: &mut Draft) {
     if recent_count > final_replay_count(draft) {
         replay_after_faults(draft, recent);
     }
-    replay_after_faults(draft, ReplaySelection { latest: ALTERED_REPLAYS, older: false, altered: true });
+    replay_after_faults(draft, ReplaySelection { altered: true, ..ReplaySelection::latest(ALTERED_REPLAYS) });
+    for &spelling in ExternalProgram::http().map_or(&[][..], RequestFile::other_spellings) {
+        replay_after_faults(
+            draft,
+            ReplaySelection { spelling: Some(spelling), ..ReplaySelection::latest(1) },
+        );
+    }
+    // The provider of a service stamps each retry by its own clock, so no sender of one stays ahead.
+    if ExternalProgram::http().is_none() {
+        add_sender_ahead(draft, sample(draft, &EXEC.sender_ahead_ms));
+    }
     add_horizon_replays(draft);
 }
 

@@ -6,8 +6,9 @@
 pub(super) mod numbering;
 pub(super) mod wire;
 
-use crate::external::system::secrets::masked;
+use crate::external::system::secrets::{masked, quotation};
 use crate::program::attacks::forgeries::SignatureDefect;
+use crate::program::attacks::respelling::Spelling;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -108,6 +109,8 @@ pub struct HttpFields {
     pub created_ms: u64,
     /// `None` unless it is forged.
     pub signature_defect: Option<SignatureDefect>,
+    /// `None` unless an attacker has spelled the signature in another way.
+    pub spelling: Option<Spelling>,
 }
 
 /// The answer to one kind of request.
@@ -119,12 +122,10 @@ pub trait Answer: DeserializeOwned {
         // Serde would also read a struct from a JSON array, so parse the line as an object first.
         let object = serde_json::from_slice(line).map(serde_json::Value::Object);
         object.and_then(serde_json::from_value).map_err(|error| {
-            let answer = excerpt(line);
-            let error = error.to_string();
-            format!(
-                "malformed answer {answer} ({error:.200}); expected {}, and logs on stderr",
-                Self::EXPECTED
-            )
+            // The error can quote a value of the answer.
+            let error = String::from_utf8_lossy(&masked(error.to_string().as_bytes())).into_owned();
+            let answer = quotation(&format!("{} ({error:.200})", start_of(line)));
+            format!("malformed answer{answer}; expected {}, and logs on stderr", Self::EXPECTED)
         })
     }
 }
@@ -260,11 +261,15 @@ impl TryFrom<u64> for Number {
 
 /// The error message for output that answers no request.
 pub fn extra_output(output: &[u8]) -> String {
-    format!("the program wrote more than one line for a request: {}", excerpt(output))
+    format!("the program wrote more than one line for a request{}", excerpt(output))
 }
 
-/// The start of some output, quoted for an error message.
+/// The start of some output, as a [`quotation`] for an error message.
 pub fn excerpt(output: &[u8]) -> String {
+    quotation(&start_of(output))
+}
+
+fn start_of(output: &[u8]) -> String {
     format!("`{:.80}`", String::from_utf8_lossy(&masked(output)).trim_end())
 }
 

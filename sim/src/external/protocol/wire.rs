@@ -74,7 +74,7 @@ impl Wire {
         let reports_authenticity = receiver.authenticates || self.forged;
         let (attempt, created_ms) = self.retry.unwrap_or((0, self.stamp_ms));
         Header {
-            http: HttpFields { attempt, created_ms, signature_defect: None },
+            http: HttpFields { attempt, created_ms, ..HttpFields::default() },
             from: self.from,
             to: self.to,
             number: self.number,

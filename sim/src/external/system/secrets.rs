@@ -1,19 +1,22 @@
-//! Hides known secrets where reports quote the output of a real process.
+//! Hides known secrets in the output of a real process, and keeps that output apart from text that goes into files.
 
 use crate::sorted::SortedSet;
-use std::sync::OnceLock;
+use std::sync::{PoisonError, RwLock};
 
 /// A shorter secret is hidden only as a whole word, because it may be a part of any other.
-const MIN_UNIQUE_BYTES: usize = 8;
+pub const MIN_UNIQUE_BYTES: usize = 8;
 
-static SECRETS: OnceLock<Vec<String>> = OnceLock::new();
+/// Encloses output within an error. No path or argument can contain it.
+const QUOTATION_MARK: char = '\0';
 
-/// Names the secrets of the external program. Only the first call has an effect.
+static SECRETS: RwLock<SortedSet<String>> = RwLock::new(SortedSet::new());
+
+/// Adds secrets of the external program.
 pub fn hide_in_output(secrets: &[String]) {
     // Output is quoted line by line.
     let lines =
         secrets.iter().flat_map(|secret| secret.lines()).map(str::trim).filter(|line| !line.is_empty());
-    SECRETS.get_or_init(|| Vec::from_iter(lines.flat_map(spellings).collect::<SortedSet<_>>()));
+    SECRETS.write().unwrap_or_else(PoisonError::into_inner).extend(lines.flat_map(spellings));
 }
 
 /// A secret as it is, and as programs usually escape it: in JSON, in a string or bytes literal, and in a URL.
@@ -35,7 +38,9 @@ fn spellings(secret: &str) -> [String; 6] {
 
 /// Replaces each secret. Call it before the output is escaped or shortened.
 pub fn masked(output: &[u8]) -> Vec<u8> {
-    let Some(secrets) = SECRETS.get().filter(|secrets| !secrets.is_empty()) else { return output.to_vec() };
+    let secrets = SECRETS.read().unwrap_or_else(PoisonError::into_inner);
+    let mut can_begin = [false; 1 << u8::BITS];
+    secrets.iter().for_each(|secret| can_begin[usize::from(secret.as_bytes()[0])] = true);
     let is_word = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
     let mut shown = Vec::new();
     let mut rest = output;
@@ -44,7 +49,7 @@ pub fn masked(output: &[u8]) -> Vec<u8> {
         let is_secret = |length: &usize| {
             *length >= MIN_UNIQUE_BYTES || !(is_word(shown.last()) || is_word(rest.get(*length)))
         };
-        let length = lengths.filter(is_secret).max();
+        let length = if can_begin[usize::from(*byte)] { lengths.filter(is_secret).max() } else { None };
         match length {
             Some(_) => shown.extend(b"(hidden)"),
             None => shown.push(*byte),
@@ -52,4 +57,15 @@ pub fn masked(output: &[u8]) -> Vec<u8> {
         rest = &rest[length.unwrap_or(1)..];
     }
     shown
+}
+
+/// Marks output that an error quotes. Append it to the words that it belongs to.
+pub fn quotation(output: &str) -> String {
+    format!("{QUOTATION_MARK}{}{QUOTATION_MARK}", output.replace(QUOTATION_MARK, r"\x00"))
+}
+
+/// An error without its [`quotation`]s, and those.
+pub fn split_quotations(error: &str) -> (String, Vec<&str>) {
+    let pieces = error.split(QUOTATION_MARK);
+    (pieces.clone().step_by(2).collect(), pieces.skip(1).step_by(2).collect())
 }

@@ -115,6 +115,8 @@ declare! {
         disk_errors = 0, 0..=1, exec: IfTraced;
         /// If 1, half of the replies that reach a retrying sender are lost until the faults end. Unless the program declares lossy_replies, this applies only to acknowledged messages, and only if the scenario has crashes.
         lost_replies = 0, 0..=1;
+        /// After the faults, a new sender whose clock is this far ahead sends one message, in milliseconds; 0 disables it. The program may refuse that message, but must then treat those of the other senders as before. It does not apply to HTTP services.
+        sender_ahead_ms = 0, TIME_MS;
         /// Date on which the clocks of the program and its server start, at midnight UTC.
         start_date = 20_454, 10_957..=47_482, notation: Date;
     }

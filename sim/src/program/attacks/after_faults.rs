@@ -22,6 +22,13 @@ const HORIZON_ROUNDS: u64 = 4;
 /// Such a message is replayed just before its horizon ends. The margin is the horizon divided by this.
 const HORIZON_MARGIN_DIVISOR: u64 = 32;
 
+/// The time that the message of a sender that is ahead gets to arrive.
+const AHEAD_FLIGHT_US: u64 = 20_000;
+
+/// One in this many seeds lets held requests finish while their copies wait. It is even, as those with other holds are not.
+const WAITING_COPY_SEEDS: u64 = 4;
+const FIRST_WAITING_COPY_SEED: u64 = 2;
+
 /// What follows the workload of replicas, in this order. Each stage waits until the earlier ones have ended.
 #[derive(Clone, Copy)]
 enum Stage {
@@ -134,6 +141,12 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     {
         schedule.add(draft, Stage::Holds, from, &Act::Hold(hold));
     }
+    if has_races
+        && draft.seed % WAITING_COPY_SEEDS == FIRST_WAITING_COPY_SEED
+        && let Some((from, hold)) = holds::sample_with_waiting_copy(draft, &routes, timeout)
+    {
+        schedule.add(draft, Stage::Holds, from, &Act::Hold(hold));
+    }
     let stall_ms = sample_key(draft, &SERVER.stall_ms);
     if stall_ms == 0 {
         return;
@@ -155,6 +168,20 @@ pub fn add_drills(draft: &mut Draft, server_count: usize, timeout: Option<Durati
     if has_probes {
         schedule.add(draft, Stage::ProbeAfterStall, from, &Act::Probe { to });
     }
+}
+
+/// Lets a sender whose clock is ahead follow the workload. A receiver that takes the highest stamp for the time then
+/// forgets what the others have sent, or refuses what they send next.
+pub fn add_sender_ahead(draft: &mut Draft, ahead_ms: u64) {
+    // Steady traffic measures the faults that were asked for, and no others.
+    if ahead_ms == 0 || draft.steady.is_some() {
+        return;
+    }
+    let Some(&(from, to)) = draft.dice("sender-ahead", 0).pick(&routes(draft)) else { return };
+    let sent_us = after_last_action_us(draft);
+    add_before_end(draft, sent_us, from, &Act::SendAhead { to, ahead_ms });
+    add_before_end(draft, sent_us + AHEAD_FLIGHT_US, to, &Act::ReplayAccepted(ReplaySelection::latest(2)));
+    add_before_end(draft, sent_us + 2 * AHEAD_FLIGHT_US, from, &Act::Send(Burst::new(to, 1, 0, 0)));
 }
 
 /// Adds the messages whose background work is faulted. Call this last.
@@ -196,7 +223,7 @@ pub fn add_horizon_replays(draft: &mut Draft) {
         add_action(draft, draft.end_us + sent_us, from, &Act::Send(Burst { count: 1, ..burst }));
         // The replay also covers the messages that were sent in between.
         let since = messages.iter().filter(|(other_us, _)| (sent_us..replayed_us).contains(other_us));
-        let latest = ReplaySelection { latest: since.count() as u32, older: false, altered: false };
+        let latest = ReplaySelection::latest(since.count() as u32);
         add_action(draft, draft.end_us + replayed_us, burst.to, &Act::ReplayAccepted(latest));
     }
     // The run lasts until its last message is decided, so this one keeps it going for the last replay.

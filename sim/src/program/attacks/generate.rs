@@ -75,7 +75,7 @@ fn add_long_run(draft: &mut Draft) {
     let latest = final_replay_count(draft);
     if is_long_run_late(draft) && latest > 0 {
         let settle_us = draft.end_us - draft.chaos_us;
-        let selection = ReplaySelection { latest, older: true, altered: false };
+        let selection = ReplaySelection { older: true, ..ReplaySelection::latest(latest) };
         add_action(draft, at_us + length_us + settle_us, to, &Act::ReplayAccepted(selection));
     }
 }
@@ -170,7 +170,7 @@ pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, 
     }
     let latest = final_replay_count(draft);
     if latest > 0 {
-        replay_after_faults(draft, ReplaySelection { latest, older: true, altered: false });
+        replay_after_faults(draft, ReplaySelection { older: true, ..ReplaySelection::latest(latest) });
     }
     if is_long_run_late(draft) {
         add_long_run(draft);

@@ -4,13 +4,15 @@
 //! a [`ReplaySelection`] of them, which then waits until the node has no work and is connected to those
 //! senders.
 
+use super::respelling::Spelling;
 use crate::program::transport::{self, Transport};
-use crate::program::work::{CapturedPacket, Packet};
+use crate::program::work::{CapturedPacket, Packet, Tampering};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, NodeId};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// The number of each sender's first packets that are always kept.
 const OLDEST_KEPT: usize = 4;
@@ -37,9 +39,17 @@ pub(crate) struct ReplaySelection {
     /// Whether the unsigned parts of the packets are altered.
     #[serde(default)]
     pub altered: bool,
+    /// How the signatures of HTTP requests are spelled, if not as in the originals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spelling: Option<Spelling>,
 }
 
 impl ReplaySelection {
+    /// This many of the most recent packets, unchanged.
+    pub const fn latest(latest: u32) -> Self {
+        Self { latest, older: false, altered: false, spelling: None }
+    }
+
     /// Indices into a history of `length` packets, oldest first.
     fn indices(self, length: usize) -> SortedSet<usize> {
         let mut indices: SortedSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
@@ -148,7 +158,10 @@ fn replay(world: &mut World, armed: ArmedReplay) {
             selected
                 .extend(transport.history.first_since_restart.get(&(target, *from)).into_iter().flatten());
         }
-        for packet in selected.into_iter().cloned() {
+        for mut packet in selected.into_iter().cloned() {
+            if let Some(spelling) = selection.spelling {
+                Arc::make_mut(&mut packet.sent).tampering = Some(Tampering::Respelled(spelling));
+            }
             replays.push((*from, if selection.altered { transport.altered(packet) } else { packet }));
         }
     }
@@ -163,7 +176,7 @@ mod tests {
 
     #[test]
     fn older_packets_are_the_first_ones_and_those_at_the_edges_of_windows() {
-        let latest = ReplaySelection { latest: 2, older: false, altered: false };
+        let latest = ReplaySelection::latest(2);
         assert_eq!(latest.indices(1_000), [998, 999].into());
 
         // Age 0 is the latest packet. Ages 63 to 65 and 511 to 513 are the edges of windows of 64 and 512.

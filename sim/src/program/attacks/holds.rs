@@ -3,15 +3,19 @@
 //! A *hold* delays one reply, and hands another replica a copy of the request shortly before that reply arrives.
 //! The replica goes on running, so it can renew its lock or give up on the call. Pausing it instead would fail
 //! every design that relies on those. Holds follow the drills, and use one new message for each call.
+//!
+//! In a hold with a *waiting copy*, the copy arrives at once. At one of the copy's calls, the two change places: that
+//! reply is delayed until the original has finished. This finds a copy that acts on what it has read before.
 
 use super::races;
-use crate::plan::Draft;
 use crate::plan::keys::program::{MAX_DRILL_MS, SERVER};
+use crate::plan::{Draft, is_default};
 use crate::program::checks::ServerAccess;
 use crate::program::tested_topics::TopicReport;
 use crate::program::transport::{self, Transport, drills, late_crashes};
 use crate::program::work::Packet;
 use crate::units::{MessageId, NodeId, SimTime};
+use crate::untested::Topic;
 use crate::words::{nth, time};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
@@ -24,7 +28,13 @@ pub(in crate::program) const TIMER: u32 = late_crashes::TIMER - 1;
 pub(crate) const HELD: &str = "request-is-held";
 
 /// A request that polls the server would otherwise be held without end.
-const MAX_CALLS: u32 = 16;
+pub(in crate::program) const MAX_CALLS: u32 = 16;
+
+/// With a waiting copy, each pair of calls of the two requests costs a message, so only this many of each are tried.
+const MAX_PAIRED_CALLS: u32 = 6;
+
+/// That is long enough for a copy to poll a few times.
+const WAITING_COPY_LIMIT_US: u64 = 3_000_000;
 
 /// No lock is shorter than this, and races cover such pauses.
 const SHORTEST_LIMIT_US: u64 = 1_000_000;
@@ -45,11 +55,31 @@ pub(crate) struct Hold {
     /// Calls count from 1.
     pub first_call: u32,
     pub last_call: u32,
+    /// The calls of a waiting copy after which the held request finishes. Both are 0 if the copy does not wait.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub first_copy_call: u32,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub last_copy_call: u32,
     /// The time from sending a message until its request should have ended.
     pub limit_us: u64,
 }
 
 impl Hold {
+    const fn has_waiting_copy(self) -> bool {
+        self.last_copy_call > 0
+    }
+
+    /// The number of messages for each call of the held request.
+    const fn copy_call_count(self) -> u32 {
+        self.last_copy_call - self.first_copy_call + 1
+    }
+
+    /// The call of the held request and that of its waiting copy, for the message with this ordinal.
+    pub const fn calls_of(self, ordinal: u32) -> (u32, u32) {
+        let count = self.copy_call_count();
+        (self.first_call.saturating_add(ordinal / count), self.first_copy_call + ordinal % count)
+    }
+
     const fn release_after_us(self) -> u64 {
         self.limit_us - self.limit_us / MARGIN_DIVISOR
     }
@@ -60,13 +90,21 @@ impl Hold {
 
     pub(in crate::program) fn describe(self, sender: NodeId) -> String {
         let Self { to, target, first_call, last_call, .. } = self;
-        let mut text = format!(
-            "{sender} sends a message to {to}, which waits {} for the reply at its {} call to the server, and \
-             {target} gets a copy after {}",
-            time(self.release_after_us()),
-            nth(first_call.into()),
-            time(self.copy_after_us())
-        );
+        let call = nth(first_call.into());
+        let mut text = if self.has_waiting_copy() {
+            format!(
+                "{sender} sends a message to {to}, which waits for the reply at its {call} call to the server while \
+                 {target} gets a copy, and finishes right after the {} call of {target}",
+                nth(self.first_copy_call.into())
+            )
+        } else {
+            format!(
+                "{sender} sends a message to {to}, which waits {} for the reply at its {call} call to the server, and \
+                 {target} gets a copy after {}",
+                time(self.release_after_us()),
+                time(self.copy_after_us())
+            )
+        };
         if last_call > first_call {
             text += &format!("; this is repeated for each call up to the {}", nth(last_call.into()));
         }
@@ -99,7 +137,49 @@ pub(super) fn sample(
         return None;
     }
     let &(from, to) = dice.pick(routes)?;
-    Some((from, Hold { to, target: from, first_call: 1, last_call: MAX_CALLS, limit_us }))
+    Some((
+        from,
+        Hold {
+            to,
+            target: from,
+            first_call: 1,
+            last_call: MAX_CALLS,
+            first_copy_call: 0,
+            last_copy_call: 0,
+            limit_us,
+        },
+    ))
+}
+
+/// Like [`sample`], for holds with a waiting copy.
+pub(super) fn sample_with_waiting_copy(
+    draft: &Draft,
+    routes: &[(NodeId, NodeId)],
+    timeout: Option<Duration>,
+) -> Option<(NodeId, Hold)> {
+    let mut limit_us =
+        timeout.map_or(SHORTEST_LIMIT_US, |timeout| WAITING_COPY_LIMIT_US.min(timeout.as_micros() as u64));
+    let horizon_ms = super::generate::guarantee_of(draft).horizon_ms;
+    if horizon_ms > 0 {
+        limit_us = limit_us.min(horizon_ms * 1_000);
+    }
+    if limit_us < SHORTEST_LIMIT_US {
+        return None;
+    }
+    let &(from, to) = draft.dice("waiting-copies", 0).pick(routes)?;
+    let last_call = MAX_PAIRED_CALLS;
+    Some((
+        from,
+        Hold {
+            to,
+            target: from,
+            first_call: 1,
+            last_call,
+            first_copy_call: 1,
+            last_copy_call: last_call,
+            limit_us,
+        },
+    ))
 }
 
 /// One message of a [`Hold`].
@@ -111,9 +191,31 @@ struct Round {
 
 enum Stage {
     Sent,
-    Running { calls: u32, copy: Packet },
-    Held { since: SimTime, copy: Packet },
+    Running {
+        calls: u32,
+        copy: Packet,
+    },
+    Held {
+        since: SimTime,
+        copy: Packet,
+    },
+    /// The copy has arrived, and no longer waits if it did.
     Copied,
+    /// The original is held, and the copy has made this many calls.
+    Waiting {
+        copy_calls: u32,
+    },
+    /// The copy is held in its turn.
+    Exchanged {
+        has_original_ended: bool,
+    },
+}
+
+/// A reply that does not arrive before a time, unless it is released.
+pub(crate) struct HeldReply {
+    pub until: SimTime,
+    /// The other replica, if its reply is released in exchange.
+    pub released: Option<NodeId>,
 }
 
 #[derive(Default)]
@@ -157,31 +259,71 @@ pub(in crate::program) fn record_arrival(world: &mut World, receiver: NodeId, or
     }
 }
 
-/// Call this when the server replies to `replica`, which is deciding `messages`. If the reply is held, returns
-/// until when.
-pub(crate) fn hold_reply(world: &mut World, replica: NodeId, messages: &[MessageId]) -> Option<SimTime> {
+/// Call this when the server replies to `replica`, which is deciding `messages`. `None` unless the reply is held.
+pub(crate) fn hold_reply(world: &mut World, replica: NodeId, messages: &[MessageId]) -> Option<HeldReply> {
     let now = world.now();
     let holds = state(world);
     let &(_, hold) = holds.queue.front()?;
     let round = holds.round.as_mut()?;
     let message = round.message;
-    let copy_at = round.after(hold.copy_after_us());
-    let Stage::Running { calls, copy } = &mut round.stage else { return None };
-    if replica != hold.to || !messages.contains(&message) {
+    let until = round.after(hold.release_after_us());
+    if !messages.contains(&message) || now >= round.after(hold.copy_after_us()) {
         return None;
     }
-    *calls += 1;
-    if *calls < hold.first_call + message.ordinal || now >= copy_at {
-        return None;
+    let (held_call, copy_call) = hold.calls_of(message.ordinal);
+    match &mut round.stage {
+        Stage::Running { calls, copy } if replica == hold.to => {
+            *calls += 1;
+            if *calls < held_call {
+                return None;
+            }
+            let copy = copy.extra_copy();
+            round.stage = if hold.has_waiting_copy() {
+                Stage::Waiting { copy_calls: 0 }
+            } else {
+                Stage::Held { since: now, copy: copy.extra_copy() }
+            };
+            holds.held_until = Some(round.after(hold.limit_us));
+            world.await_until(until);
+            transport::record_note(world, replica, message, 0, HELD);
+            // A request that finds its lock gone is right to refuse.
+            world.observe(replica, &ServerAccess::MetFault);
+            if hold.has_waiting_copy() && world.is_ready(hold.target) {
+                races::hand_over(world, hold.target, copy);
+            }
+            Some(HeldReply { until, released: None })
+        }
+        Stage::Waiting { copy_calls } if replica == hold.target => {
+            *copy_calls += 1;
+            if *copy_calls < copy_call {
+                return None;
+            }
+            round.stage = Stage::Exchanged { has_original_ended: false };
+            world.observe(replica, &ServerAccess::MetFault);
+            world.observe(replica, &TopicReport::Tried(Topic::WaitingCopies));
+            Some(HeldReply { until, released: Some(hold.to) })
+        }
+        _ => None,
     }
-    round.stage = Stage::Held { since: now, copy: copy.extra_copy() };
-    holds.held_until = Some(round.after(hold.limit_us));
-    let release_at = round.after(hold.release_after_us());
-    world.await_until(release_at);
-    transport::record_note(world, replica, message, 0, HELD);
-    // A request that finds its lock gone is right to refuse.
-    world.observe(replica, &ServerAccess::MetFault);
-    Some(release_at)
+}
+
+/// Call this when `replica` has begun or ended a request, and is now deciding `messages`. Returns the replica whose
+/// reply is released by that.
+pub(crate) fn record_requests(world: &mut World, replica: NodeId, messages: &[MessageId]) -> Option<NodeId> {
+    let now = world.now();
+    let holds = state(world);
+    let &(_, hold) = holds.queue.front()?;
+    let round = holds.round.as_mut().filter(|round| !messages.contains(&round.message))?;
+    let (stage, released) = match round.stage {
+        Stage::Waiting { copy_calls: 1.. } if replica == hold.target => (Stage::Copied, hold.to),
+        Stage::Exchanged { has_original_ended: false } if replica == hold.to => {
+            (Stage::Exchanged { has_original_ended: true }, hold.target)
+        }
+        _ => return None,
+    };
+    round.stage = stage;
+    holds.held_until = Some(now);
+    Some(released)
 }
 
 /// Takes the next step of the first hold, and sets the timer for the rest.
@@ -204,14 +346,12 @@ pub(in crate::program) fn advance(world: &mut World) {
             next_at = next_at.max(sent_at.plus_ns(hold.limit_us * 1_000));
             Some(Round { stage: Stage::Copied, message, sent_at })
         }
-        Some(Round { stage: Stage::Copied, message, .. })
-            if is_quiet && hold.first_call + message.ordinal < hold.last_call =>
-        {
-            Some(Round::begin(world, index, hold, message.ordinal + 1))
-        }
-        Some(_) if is_quiet => {
-            state(world).queue.pop_front();
-            return advance(world);
+        Some(round) if is_quiet => {
+            let Some(ordinal) = round.next_ordinal(hold) else {
+                state(world).queue.pop_front();
+                return advance(world);
+            };
+            Some(Round::begin(world, index, hold, ordinal))
         }
         None => {
             // Attackers may wait for days until the effects of a service have been counted.
@@ -229,6 +369,20 @@ impl Round {
     fn begin(world: &mut World, index: u32, hold: Hold, ordinal: u32) -> Self {
         let message = transport::offer_single_message(world, index, ordinal, hold.to);
         Self { message, sent_at: world.now(), stage: Stage::Sent }
+    }
+
+    /// The ordinal of the message that follows this one, unless the hold has ended.
+    fn next_ordinal(&self, hold: Hold) -> Option<u32> {
+        let next = match self.stage {
+            Stage::Exchanged { .. } => self.message.ordinal + 1,
+            // The copy makes no later call, so the next call of the original follows.
+            Stage::Copied | Stage::Waiting { .. } => {
+                (self.message.ordinal + 1).next_multiple_of(hold.copy_call_count())
+            }
+            Stage::Sent | Stage::Running { .. } | Stage::Held { .. } => return None,
+        };
+        let (held_call, _) = hold.calls_of(next);
+        (held_call <= hold.last_call).then_some(next)
     }
 
     fn after(&self, delay_us: u64) -> SimTime {

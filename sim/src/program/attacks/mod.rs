@@ -13,6 +13,7 @@ pub(super) mod guarantee;
 pub(super) mod history;
 pub(crate) mod holds;
 pub(crate) mod races;
+pub(crate) mod respelling;
 pub(crate) mod retries;
 pub(crate) mod tampering;
 

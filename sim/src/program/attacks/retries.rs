@@ -119,10 +119,10 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, ver
     schedule(world, packet, is_repeat, after_us);
 }
 
-/// Whether the sender of a packet waits for its result.
+/// Whether a packet comes from its sender, and not from an attacker or as a duplicate from the network.
 #[cfg(feature = "external")]
-pub(crate) fn is_awaited(world: &World, packet: &Packet) -> bool {
-    packet.is_authentic() && can_retry(world.protection_state(), packet)
+pub(crate) fn is_from_sender(packet: &Packet) -> bool {
+    packet.is_authentic() && !packet.duplicate && packet.copy != crate::units::REPLAYED
 }
 
 /// `is_repeat` is whether the message has been accepted.

@@ -53,6 +53,8 @@ pub(in crate::program) fn execute_action(world: &mut World, index: u32, ordinal:
             let armed = tampering::Armed { from: node, to, kind: CopyKind::Altered, order };
             world.protection_state_mut::<Transport>().tamperings.push(armed);
         }
+        // The node of the external program changes the sender and the stamp.
+        Act::SendAhead { to, .. } => _ = offer_single_message(world, index, ordinal, to),
         Act::Hold(hold) => holds::start(world, index, hold),
         Act::Probe { to } => drills::start(world, index, to, None),
         Act::Stall { to, target, manner, limit_us, server_index } => {

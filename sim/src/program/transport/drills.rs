@@ -121,7 +121,10 @@ pub(crate) fn actions_of(plan: &Plan) -> SortedSet<ActionId> {
 }
 
 pub(crate) fn is_drill(action: &Action) -> bool {
-    matches!(action.act.read(), Ok(Act::Probe { .. } | Act::Stall { .. } | Act::Hold(_) | Act::Jobs { .. }))
+    matches!(
+        action.act.read(),
+        Ok(Act::Probe { .. } | Act::Stall { .. } | Act::Hold(_) | Act::Jobs { .. } | Act::SendAhead { .. })
+    )
 }
 
 /// Whether no probe, stall, late crash or replay is still waiting for its turn.

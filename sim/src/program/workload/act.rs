@@ -1,15 +1,16 @@
 //! The actions of a program's workload, as a plan stores them and as a report describes them.
 
 use crate::ledger::spans::Attack;
-use crate::plan::is_default;
 use crate::plan::traffic::schedule::Schedule;
+use crate::plan::{Plan, is_default};
 use crate::program::attacks::ReplaySelection;
 use crate::program::attacks::forgeries::{self, SignatureDefect};
 use crate::program::attacks::holds::Hold;
 use crate::program::attacks::tampering::Order;
 use crate::program::drills::StallManner;
-use crate::units::NodeId;
-use crate::words::{apart, counted, nth, time};
+use crate::sorted::SortedMap;
+use crate::units::{ActionId, NodeId};
+use crate::words::{apart, counted, nth, round_time, time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +56,9 @@ pub enum Act {
     /// Sends a copy of the node's next packet to `to`, with its unsigned parts altered.
     #[schemars(skip)]
     Alter { to: NodeId, order: Order },
+    /// Sends an external program one message as a new sender, whose clock is ahead. It may be refused.
+    #[schemars(skip)]
+    SendAhead { to: NodeId, ahead_ms: u64 },
     /// See [`Hold`].
     #[schemars(skip)]
     Hold(Hold),
@@ -94,6 +98,18 @@ pub enum Act {
         #[serde(default, skip_serializing_if = "is_default")]
         server_index: usize,
     },
+}
+
+/// For each [`Act::SendAhead`] of a plan, how far the clock of its sender is ahead.
+pub(crate) fn clock_leads_ms(plan: &Plan) -> SortedMap<ActionId, u64> {
+    if !plan.protection.is_external() {
+        return SortedMap::new();
+    }
+    let leads = plan.actions.iter().filter_map(|action| match action.act.read_cached() {
+        Ok(Act::SendAhead { ahead_ms, .. }) => Some((action.id, ahead_ms)),
+        _ => None,
+    });
+    leads.collect()
 }
 
 /// Identifies a packet to replay.
@@ -219,13 +235,16 @@ impl Act {
                     "an attacker at {node} sends {target} a copy of the {nth} message from {from} to {to}"
                 )
             }
-            Self::ReplayAccepted(ReplaySelection { latest, older, altered }) => {
+            Self::ReplayAccepted(ReplaySelection { latest, older, altered, spelling }) => {
                 let latest = counted(latest.into(), "message");
                 let older = if older { " and some older ones" } else { "" };
                 let altered = if altered { ", with their unsigned parts altered" } else { "" };
+                let respelled =
+                    spelling.map(|spelling| format!(", with each signature {}", spelling.description()));
+                let respelled = respelled.unwrap_or_default();
                 format!(
                     "an attacker waits until {node} is idle, and replays the last {latest}{older} that it \
-                     accepted from each sender{altered}"
+                     accepted from each sender{altered}{respelled}"
                 )
             }
             Self::Forge { to, ahead, signature, order } => {
@@ -233,6 +252,10 @@ impl Act {
                 order.describe(node, to, &format!("a forgery that has {number}"))
             }
             Self::Alter { to, order } => order.describe(node, to, "a copy whose unsigned parts are altered"),
+            Self::SendAhead { to, ahead_ms } => {
+                let ahead = round_time(ahead_ms.saturating_mul(1_000));
+                format!("{node} sends a message to {to} as a new sender, whose clock is {ahead} ahead")
+            }
             Self::Hold(hold) => hold.describe(node),
             Self::Retry { to, after_us } => {
                 format!("{node} retries the next message that {to} accepts from it, {} later", time(after_us))

@@ -9,6 +9,7 @@ mod replays;
 mod sends;
 mod store_faults;
 
+pub(crate) use act::clock_leads_ms;
 pub use act::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
 pub(super) use parse::parse_actions;
 pub(super) use replays::generate_replays;

@@ -2,7 +2,7 @@
 
 use super::{Act, Burst, DiskRollback};
 use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
-use crate::plan::keys::program::MAX_DRILL_MS;
+use crate::plan::keys::program::{EXEC, MAX_DRILL_MS};
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::{Action, Plan, PlanError};
 use crate::program::attacks::holds::{self, Hold};
@@ -16,6 +16,7 @@ pub(in crate::program) fn parse_actions(plan: &Plan) -> Result<Vec<Act>, PlanErr
         links: plan.links.iter().map(|link| (link.a, link.b)).collect(),
         messages: MessageTotal::default(),
         has_server: PlanFields::of(plan).server.is_some(),
+        is_external: plan.protection.is_external(),
     };
     plan.actions
         .iter()
@@ -29,6 +30,7 @@ struct Validator {
     /// The number of messages in the bursts so far, which has a limit.
     messages: MessageTotal,
     has_server: bool,
+    is_external: bool,
 }
 
 impl Validator {
@@ -58,6 +60,12 @@ impl Validator {
             Act::Forge { to, .. } | Act::Alter { to, .. } | Act::Jobs { to, .. } => {
                 ensure_linked(action.node, to)?
             }
+            Act::SendAhead { to, ahead_ms } => {
+                ensure(self.is_external, location, "it needs an external program")?;
+                let subject = format_args!("ahead_ms of action {}", action.id.0);
+                ensure_in_range(subject, ahead_ms, 0, EXEC.sender_ahead_ms.range.end().unsigned_abs())?;
+                ensure_linked(action.node, to)?;
+            }
             Act::Retry { to, after_us } => {
                 ensure_in_range(format_args!("after_us of action {}", action.id.0), after_us, 0, MAX_RUN_US)?;
                 ensure_linked(action.node, to)?;
@@ -71,13 +79,28 @@ impl Validator {
                 }
                 ensure_linked(action.node, to)?;
             }
-            Act::Hold(Hold { to, target, first_call, last_call, limit_us }) => {
+            Act::Hold(Hold {
+                to,
+                target,
+                first_call,
+                last_call,
+                first_copy_call,
+                last_copy_call,
+                limit_us,
+            }) => {
                 ensure(self.has_server, location, "the plan has no server")?;
                 ensure(
                     (1..=last_call).contains(&first_call),
                     location,
                     "`first_call` must be from 1 to `last_call`",
                 )?;
+                ensure(
+                    (last_copy_call.min(1)..=last_copy_call).contains(&first_copy_call),
+                    location,
+                    "`first_copy_call` must be from 1 to `last_copy_call`",
+                )?;
+                let subject = format_args!("last_copy_call of action {}", action.id.0);
+                ensure_in_range(subject, last_copy_call.into(), 0, holds::MAX_CALLS.into())?;
                 let subject = format_args!("limit_us of action {}", action.id.0);
                 ensure_in_range(subject, limit_us, 0, holds::LONGEST_LIMIT_US)?;
                 ensure_linked(to, target)?;

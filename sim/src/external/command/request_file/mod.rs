@@ -10,14 +10,16 @@ mod sections;
 mod signature;
 #[cfg(test)]
 mod tests;
+mod values;
 
 pub(in crate::external) use acted::Acted;
 
 use crate::external::protocol::Header;
+use crate::program::attacks::respelling::Spelling;
 use crate::sorted::SharedSort;
 use fields::{Body, HeaderName, HeaderNames, HeaderValue, Period, Reasons, RequestLine, Statuses};
 use first_format::is_request_file_of_0_1_4;
-use placeholders::{FROM, ID, NUMBER, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
+use placeholders::{FROM, ID, NUMBER, STAMPS, UNSIGNED, UUID, uuid_for, words_around_ids, words_for};
 use serde::{Deserialize, Deserializer};
 use signature::Signature;
 use std::collections::{BTreeMap, BTreeSet};
@@ -173,6 +175,16 @@ impl RequestFile {
 
     pub(in crate::external) const fn is_signed(&self) -> bool {
         self.signature.is_some()
+    }
+
+    /// The other valid spellings of its signature, if it has one.
+    pub(in crate::external) fn other_spellings(&self) -> &'static [Spelling] {
+        self.signature.as_ref().map_or(&[], Signature::other_spellings)
+    }
+
+    /// Whether a request shows the clock of its sender.
+    pub(in crate::external) fn has_stamp(&self) -> bool {
+        self.has_any(&STAMPS)
     }
 
     pub(in crate::external) fn has_unsigned(&self) -> bool {

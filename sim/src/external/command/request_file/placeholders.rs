@@ -18,6 +18,8 @@ pub(super) const UNSIGNED: &str = "{unsigned}";
 pub(super) const SIGNATURE: &str = "{signature}";
 pub(super) const BODY: &str = "{body}";
 
+pub(super) const STAMPS: [&str; 4] = [STAMP_MS, STAMP_S, CREATED_MS, CREATED_S];
+
 pub(in crate::external) const UUID_LENGTH: usize = 36;
 
 /// The placeholders that [`fill`] replaces.

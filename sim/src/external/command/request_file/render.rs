@@ -55,7 +55,7 @@ impl RequestFile {
             return None;
         }
         let error = serde_json::from_str::<serde::de::IgnoredAny>(&body).err()?;
-        Some(format!("the body `{body:.80}` is not JSON ({error}), so it is sent without a Content-Type"))
+        Some(format!("the body is not JSON ({error}), so it is sent without a Content-Type"))
     }
 }
 

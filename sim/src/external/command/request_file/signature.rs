@@ -5,6 +5,7 @@
 use super::placeholders::{BODY, fill, found_in};
 use crate::external::protocol::Header;
 use crate::program::attacks::forgeries::SignatureDefect;
+use crate::program::attacks::respelling::Spelling;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_PAD_INDIFFERENT};
 use hmac::{EagerHash, Hmac, KeyInit, Mac};
@@ -28,9 +29,17 @@ const SECRET_PREFIX: &str = "whsec_";
 pub(super) struct Signature {
     hmac: fn(&[u8], &str) -> Vec<u8>,
     key: Vec<u8>,
+    /// The forms in which a program may print the key.
+    pub key_texts: Vec<String>,
     /// The template of the signed text.
     pub of: String,
-    encode: fn(Vec<u8>) -> String,
+    encoding: Encoding,
+}
+
+#[derive(Clone, Copy)]
+enum Encoding {
+    Hex,
+    Base64,
 }
 
 #[derive(Deserialize)]
@@ -54,11 +63,15 @@ impl TryFrom<Value> for Signature {
             "sha512" => hmac::<Sha512>,
             _ => return Err("`hmac` must be \"sha1\", \"sha256\" or \"sha512\""),
         };
-        let encode: fn(Vec<u8>) -> String = match fields.encoding.to_ascii_lowercase().as_str() {
-            "hex" => const_hex::encode,
-            "base64" => |bytes| STANDARD.encode(bytes),
+        let encoding = match fields.encoding.to_ascii_lowercase().as_str() {
+            "hex" => Encoding::Hex,
+            "base64" => Encoding::Base64,
             _ => return Err("`encoding` must be \"hex\" or \"base64\""),
         };
+        let mut key_texts = Vec::from_iter(fields.key.iter().chain(&fields.key_base64).cloned());
+        key_texts.extend(
+            fields.key_base64.iter().filter_map(|key| key.strip_prefix(SECRET_PREFIX)).map(str::to_owned),
+        );
         let key = match (fields.key, fields.key_base64) {
             (Some(key), None) if found_in(&key).next().is_some() => {
                 return Err("placeholders are not replaced in `key`");
@@ -71,7 +84,8 @@ impl TryFrom<Value> for Signature {
             }
             _ => return Err("`signature` needs either `key` or `key_base64`"),
         };
-        Ok(Self { hmac, key, of: fields.of, encode })
+        key_texts.extend(String::from_utf8(key.clone()));
+        Ok(Self { hmac, key, key_texts, of: fields.of, encoding })
     }
 }
 
@@ -91,7 +105,18 @@ impl Signature {
             Some(SignatureDefect::Truncated) => bytes.truncate(TRUNCATED_BYTES),
             Some(SignatureDefect::Empty | SignatureDefect::Absent) => bytes.clear(),
         }
-        (self.encode)(bytes)
+        let signature = match self.encoding {
+            Encoding::Hex => const_hex::encode(bytes),
+            Encoding::Base64 => STANDARD.encode(bytes),
+        };
+        packet.http.spelling.map(|spelling| spelling.apply(&signature)).unwrap_or(signature)
+    }
+
+    pub const fn other_spellings(&self) -> &'static [Spelling] {
+        match self.encoding {
+            Encoding::Hex => &[Spelling::UpperCase],
+            Encoding::Base64 => &[Spelling::Unpadded, Spelling::UrlSafe, Spelling::SpareBit],
+        }
     }
 }
 

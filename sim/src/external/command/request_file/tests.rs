@@ -115,7 +115,7 @@ fn a_file_of_0_1_4_still_sends_a_placeholder_as_text() {
 #[test]
 fn a_body_that_only_looks_like_json_gets_a_warning() {
     let warnings = |body| parse(&[LOG, body]).unwrap().warnings;
-    assert!(warnings(r#"body = '{"id": {id}}'"#)[0].contains(r#"`{"id": 1-17}` is not JSON"#));
+    assert!(warnings(r#"body = '{"id": {id}}'"#)[0].contains("the body is not JSON"));
     assert!(warnings(r#"body = '{"id": {number}}'"#).is_empty());
 }
 

@@ -1,6 +1,8 @@
 //! The small cases that have only the message of an [`Incident`], with its copy and the faults that it met.
 
 use super::*;
+use crate::external::command::ExternalProgram;
+use crate::external::command::request_file::RequestFile;
 use crate::external::diagnosis::evidence::Incident;
 use crate::external::diagnosis::record::Decision;
 use crate::plan::{Fault, When};
@@ -71,7 +73,7 @@ impl<'a> CaseBuilder<'a> {
         cases.extend(self.holds());
         cases.extend(self.struck_work());
         if self.diagnosis.was_altered {
-            cases.push(self.altered_replay(earlier));
+            cases.extend(self.altered_replays(earlier));
         }
         cases.extend(self.crashes_between(earlier, Some(self.copy_target(earlier))));
         if !self.incident.is_overlap() {
@@ -144,23 +146,35 @@ impl<'a> CaseBuilder<'a> {
         with_attack(&without_faults(self.case(arrivals, Vec::new())), |to| Act::Retry { to, after_us })
     }
 
-    fn altered_replay(&self, earlier: Decision) -> Plan {
-        let mut case = self.plain_replay(earlier);
-        let selection = ReplaySelection { latest: 1, older: false, altered: true };
-        case.actions[1].node = self.burst.to;
-        case.actions[1].act = Entry::of(&Act::ReplayAccepted(selection));
-        case
+    fn altered_replays(&self, earlier: Decision) -> Vec<Plan> {
+        let latest = ReplaySelection::latest(1);
+        let spellings = ExternalProgram::http().map_or(&[][..], RequestFile::other_spellings);
+        let respelled =
+            spellings.iter().map(|&spelling| ReplaySelection { spelling: Some(spelling), ..latest });
+        let case = |selection| {
+            let mut case = self.plain_replay(earlier);
+            case.actions[1].node = self.burst.to;
+            case.actions[1].act = Entry::of(&Act::ReplayAccepted(selection));
+            case
+        };
+        [ReplaySelection { altered: true, ..latest }].into_iter().chain(respelled).map(case).collect()
     }
 
     /// If the message was held: that hold alone. A new connection makes more calls, so later ones are tried too.
     fn holds(&self) -> Vec<Plan> {
         let Ok(Act::Hold(hold)) = self.send.act.read() else { return Vec::new() };
+        let (held_call, copy_call) = hold.calls_of(self.incident.message.ordinal);
         let case = |call| {
-            let act = Entry::of(&Act::Hold(Hold { first_call: call, last_call: call, ..hold }));
+            let calls = Hold { first_call: call, last_call: call, ..hold };
+            let act = Entry::of(&Act::Hold(Hold {
+                first_copy_call: copy_call,
+                last_copy_call: copy_call,
+                ..calls
+            }));
             let actions = vec![Action { at_us: PAUSE_US, act, ..self.send.clone() }];
             ended_at(without_faults(Plan { actions, ..self.plan.clone() }), 2 * PAUSE_US)
         };
-        (hold.first_call + self.incident.message.ordinal..=hold.last_call).take(MAX_HOLDS).map(case).collect()
+        (held_call..=hold.last_call).take(MAX_HOLDS).map(case).collect()
     }
 
     /// The message in a race. The observed times seldom make one, because an idle node answers sooner.

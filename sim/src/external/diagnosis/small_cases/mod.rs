@@ -89,7 +89,7 @@ impl SmallCases {
 
 /// Adds to `calm` the replays that each crash of `plan` brought with it.
 fn keep_replays_of_crashes(calm: &mut Plan, plan: &Plan, outcome: &Outcome) {
-    let selection = ReplaySelection { latest: plan.crashes.recent_replays, older: false, altered: false };
+    let selection = ReplaySelection::latest(plan.crashes.recent_replays);
     for fault in &plan.faults {
         if let FaultKind::Crash { node, .. } = fault.kind
             && let Some(span) = outcome.fault_spans.iter().find(|span| span.fault == fault.id)

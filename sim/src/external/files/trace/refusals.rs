@@ -92,8 +92,8 @@ impl Recorder {
         if call.argument(1).text == "0" {
             return;
         }
-        let is_stranger =
-            call.name == "kill" && call.argument(0).number().is_ok_and(|id| id > 0 && !self.tasks.has_seen(id));
+        let is_stranger = call.name == "kill"
+            && call.argument(0).number().is_ok_and(|id| id > 0 && !self.tasks.has_seen(id));
         let is_hidden = is_stranger && Confinement::active().is_some_and(Confinement::hides_processes);
         if is_hidden || result.has_flag("EPERM") {
             self.remember_refusal(call, "a process outside its node", "start that process from the program");

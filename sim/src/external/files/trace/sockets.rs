@@ -163,7 +163,9 @@ impl Recorder {
                 Address::Port(port) if self.sockets.reserved_ports.contains(port) => {
                     self.sockets.connection_attempts.insert(*port);
                 }
-                Address::Port(_) if result.has_flag("EINPROGRESS") => _ = self.sockets.unconfirmed.insert(address),
+                Address::Port(_) if result.has_flag("EINPROGRESS") => {
+                    _ = self.sockets.unconfirmed.insert(address)
+                }
                 Address::Port(_) => _ = self.sockets.refused.insert(address),
                 Address::Path(path)
                     if path.exists() && self.path_on_disk(path).is_none() && !self.allowed.contains(path) =>

@@ -2,6 +2,7 @@
 
 use crate::external::boot::credentials::without_secrets;
 use crate::external::boot::event::printable;
+use crate::external::system::secrets::quotation;
 use std::fmt::Display;
 use ureq_proto::BodyMode;
 use ureq_proto::client::state::{RecvBody, RecvResponse};
@@ -120,7 +121,7 @@ fn unfold_headers(input: &mut [u8]) {
 }
 
 fn not_http(problem: impl Display, bytes: &[u8]) -> String {
-    format!("the service's answer is not HTTP/1 ({problem}): `{}`", printable(bytes))
+    format!("the service's answer is not HTTP/1{}", quotation(&format!("`{}` ({problem})", printable(bytes))))
 }
 
 #[cfg(test)]

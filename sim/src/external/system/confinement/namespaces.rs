@@ -41,7 +41,11 @@ fn enter_user_namespace() -> io::Result<()> {
         }
         let status = mapper.wait()?;
         entered?;
-        return if status.success() { Ok(()) } else { Err(io::Error::other("the user ids cannot be mapped")) };
+        return if status.success() {
+            Ok(())
+        } else {
+            Err(io::Error::other("the user ids cannot be mapped"))
+        };
     }
     unshare(UnshareFlags::NEWUSER)?;
     fs::write("/proc/self/setgroups", "deny")?;
@@ -74,5 +78,8 @@ pub fn drop_capabilities_unless_root() -> io::Result<()> {
         return Ok(());
     }
     let none = CapabilitySet::empty();
-    Ok(rustix::thread::set_capabilities(None, CapabilitySets { effective: none, permitted: none, inheritable: none })?)
+    Ok(rustix::thread::set_capabilities(
+        None,
+        CapabilitySets { effective: none, permitted: none, inheritable: none },
+    )?)
 }

@@ -56,7 +56,10 @@ impl ProcessNamespace {
         // Only a process in the namespace can mount its `/proc`, and an ordinary user loses other capabilities at `exec`.
         let sets = rustix::thread::capabilities(None)?;
         if !rustix::process::geteuid().is_root() {
-            rustix::thread::set_capabilities(None, CapabilitySets { inheritable: CapabilitySet::SYS_ADMIN, ..sets })?;
+            rustix::thread::set_capabilities(
+                None,
+                CapabilitySets { inheritable: CapabilitySet::SYS_ADMIN, ..sets },
+            )?;
             rustix::thread::configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?;
         }
         let mut arguments = std::env::args_os();

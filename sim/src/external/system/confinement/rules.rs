@@ -5,8 +5,8 @@
 
 use super::{SHARED_MEMORY, STATELESS};
 use landlock::{
-    ABI, AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetError, RulesetStatus,
-    Scope, path_beneath_rules,
+    ABI, AccessFs, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetError,
+    RulesetStatus, Scope, path_beneath_rules,
 };
 use std::io;
 use std::path::PathBuf;
@@ -22,7 +22,9 @@ pub fn restrict<'p>(
     directories: impl Iterator<Item = &'p PathBuf>,
 ) -> io::Result<()> {
     match apply(writable, directories).map_err(io::Error::other)? {
-        RulesetStatus::NotEnforced if can_refuse_signals() => Err(io::Error::other("Landlock has not taken effect")),
+        RulesetStatus::NotEnforced if can_refuse_signals() => {
+            Err(io::Error::other("Landlock has not taken effect"))
+        }
         _ => Ok(()),
     }
 }

@@ -82,7 +82,8 @@ impl View {
                 mounts::make_read_only(path, devices)?;
             }
         }
-        let in_shared_memory = islands.keys().filter(|path| path.starts_with(SHARED_MEMORY)).cloned().collect();
+        let in_shared_memory =
+            islands.keys().filter(|path| path.starts_with(SHARED_MEMORY)).cloned().collect();
         Ok(Self { layers, in_shared_memory })
     }
 
@@ -191,13 +192,18 @@ impl Builder<'_> {
         }
         if self.searched_entries > MAX_SEARCHED_ENTRIES {
             let path = file_name::encode(directory);
-            return Err(io::Error::other(format!("the kernel refuses an overlay of the file system of {path}")));
+            return Err(io::Error::other(format!(
+                "the kernel refuses an overlay of the file system of {path}"
+            )));
         }
         entries.iter().try_for_each(|entry| self.treat_entry(entry, treatment))
     }
 
     fn treat_entry(&mut self, path: &PathBuf, treatment: Treatment) -> io::Result<()> {
-        if self.islands.contains_key(path) || self.allowed.entries.contains(path) || path == Path::new(SHARED_MEMORY) {
+        if self.islands.contains_key(path)
+            || self.allowed.entries.contains(path)
+            || path == Path::new(SHARED_MEMORY)
+        {
             return Ok(());
         }
         match path.symlink_metadata().map(|metadata| metadata.file_type()) {
