@@ -33,7 +33,13 @@ impl Machine {
         // An ordinary user may be unable to enter the folder of the build. If this process wrote the copy, another
         // test's child could still hold it open.
         let mut copy = Command::new("cp");
-        assert!(copy.arg(env!("CARGO_BIN_EXE_groundhog")).arg(project.path("groundhog")).status().unwrap().success());
+        assert!(
+            copy.arg(env!("CARGO_BIN_EXE_groundhog"))
+                .arg(project.path("groundhog"))
+                .status()
+                .unwrap()
+                .success()
+        );
         Self { project, wrapper: wrapper.to_owned() }
     }
 
@@ -60,10 +66,14 @@ impl Machine {
 
     fn command(&self, options: &str, program: &str) -> Command {
         self.give(&self.project.path(""));
-        let groundhog = self.project.command(&format!("{ONE_PACKET} {options} -- /usr/bin/python3 -S {program}"));
+        let groundhog =
+            self.project.command(&format!("{ONE_PACKET} {options} -- /usr/bin/python3 -S {program}"));
         let mut command = Command::new("env");
         command.args(shlex::split(&self.wrapper).unwrap()).arg("./groundhog").args(groundhog.get_args());
-        command.env("TMPDIR", self.project.path("tmp")).env("HOME", self.project.path("")).env("COLUMNS", "200");
+        command
+            .env("TMPDIR", self.project.path("tmp"))
+            .env("HOME", self.project.path(""))
+            .env("COLUMNS", "200");
         command.current_dir(self.project.path(""));
         command
     }
@@ -104,7 +114,12 @@ fn an_allowed_database_stays_intact_beside_its_own_server() {
         BufReader::new(server.stdout.take().unwrap()).read_line(&mut String::new()).unwrap();
         let insert = format!("insert {}", machine.path("a.db"));
         machine.assert_chore("--allow a.db", &insert, exit::INCOMPLETE, "a.db-wal, outside");
-        machine.assert_chore("--allow a.db --allow a.db-wal --allow a.db-shm", &insert, exit::SUCCESS, "PASSED");
+        machine.assert_chore(
+            "--allow a.db --allow a.db-wal --allow a.db-shm",
+            &insert,
+            exit::SUCCESS,
+            "PASSED",
+        );
         assert!(server.wait().unwrap().success());
     }
 }
@@ -123,12 +138,18 @@ fn a_copy_of_an_allowed_file_is_real_or_refused() {
         fs::write(machine.project.path("logs/log"), "newer").unwrap();
         symlink("log.1", machine.project.path("logs/link")).unwrap();
         for copy in ["logs/log.1", "logs/link", "logs/old/log", "backup"] {
-            machine.assert_chore(allow, &format!("{archive} {}", machine.path(copy)), exit::INCOMPLETE, ", outside");
+            machine.assert_chore(
+                allow,
+                &format!("{archive} {}", machine.path(copy)),
+                exit::INCOMPLETE,
+                ", outside",
+            );
             assert_eq!([machine.read("logs/log"), machine.read("logs/log.1")], ["newer", "data"]);
         }
         for neighbour in ["logs/log.1", "logs/link"] {
             for mode in ["remove", "rename"] {
-                let mut command = machine.command(allow, &format!("touches.py {mode} {}", machine.path(neighbour)));
+                let mut command =
+                    machine.command(allow, &format!("touches.py {mode} {}", machine.path(neighbour)));
                 assert_exit(&command.output().unwrap(), exit::INCOMPLETE, neighbour);
                 assert_eq!(machine.read("logs/link"), "data");
             }
@@ -161,7 +182,12 @@ fn a_refused_call_never_fails_a_program() {
     let file = file.display();
     machine.assert_chore("", &format!("chmod {file}"), exit::INCOMPLETE, "chmod");
     let allow = format!("--allow {file}");
-    machine.assert_chore(&allow, &format!("publish {file}"), exit::INCOMPLETE, "refused the program's rename");
+    machine.assert_chore(
+        &allow,
+        &format!("publish {file}"),
+        exit::INCOMPLETE,
+        "refused the program's rename",
+    );
 }
 
 #[test]
@@ -173,16 +199,26 @@ fn pipes_sockets_and_processes_are_out_of_reach_with_and_without_landlock() {
         fs::create_dir(machine.project.path("below")).unwrap();
         let directory = elsewhere();
         let outside = directory.path().join("pipe").display().to_string();
-        for (options, path) in [("", outside), ("--allow log", machine.path("pipe")), ("--allow log", machine.path("below/pipe"))] {
+        for (options, path) in [
+            ("", outside),
+            ("--allow log", machine.path("pipe")),
+            ("--allow log", machine.path("below/pipe")),
+        ] {
             assert!(Command::new("mkfifo").arg(&path).status().unwrap().success());
             machine.give(directory.path());
-            let mut pipe = fs::File::options().read(true).write(true).custom_flags(O_NONBLOCK).open(&path).unwrap();
+            let mut pipe =
+                fs::File::options().read(true).write(true).custom_flags(O_NONBLOCK).open(&path).unwrap();
             pipe.write_all(b"job").unwrap();
             let mut probe = Command::new("env");
             probe.args(shlex::split(&machine.wrapper).unwrap()).args(["test", "-e", &path]);
             // An ordinary user may be unable to enter the folder of the build.
             if probe.current_dir(machine.project.path("")).status().unwrap().success() {
-                machine.assert_chore(options, &format!("take {path}"), exit::INCOMPLETE, "/pipe, a named pipe");
+                machine.assert_chore(
+                    options,
+                    &format!("take {path}"),
+                    exit::INCOMPLETE,
+                    "/pipe, a named pipe",
+                );
                 machine.command(options, &format!("touches.py pipe {path}")).output().unwrap();
             }
             assert_eq!(pipe.read(&mut [0; 100]).unwrap(), "job".len());
@@ -195,9 +231,17 @@ fn pipes_sockets_and_processes_are_out_of_reach_with_and_without_landlock() {
         assert!(socket.accept().is_err());
 
         let mut command = Command::new("env");
-        command.args(shlex::split(&machine.wrapper).unwrap()).arg("cat").current_dir(machine.project.path(""));
+        command
+            .args(shlex::split(&machine.wrapper).unwrap())
+            .arg("cat")
+            .current_dir(machine.project.path(""));
         let mut other = command.stdin(Stdio::piped()).spawn().unwrap();
-        machine.assert_chore("", &format!("stop {}", other.id()), exit::INCOMPLETE, "kill of a process outside");
+        machine.assert_chore(
+            "",
+            &format!("stop {}", other.id()),
+            exit::INCOMPLETE,
+            "kill of a process outside",
+        );
         assert!(other.wait().unwrap().success());
     }
 }

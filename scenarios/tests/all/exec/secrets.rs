@@ -102,7 +102,8 @@ fn the_values_of_a_request_file_are_hidden_everywhere_and_a_response_is_in_no_fi
     let request = "request = 'POST /hook?a=planted-in-path'\nheaders = { A = 'Bearer planted-in-header', B = '{signature}' }\n\
         body = { id = '{id}', a = 'planted-in-body' }\nacted.command = 'true'\nacknowledged = 200\n\
         signature = { hmac = 'sha256', key = 'planted-key', of = '{body}', encoding = 'hex' }";
-    let project = Project::new().with_file("hook.toml", request).with_file("quotes.py", include_str!("quotes.py"));
+    let project =
+        Project::new().with_file("hook.toml", request).with_file("quotes.py", include_str!("quotes.py"));
     let line = "exec --seeds 1 --no-shrink --out out --http hook.toml -- python3 quotes.py {listen}";
     let text = project.assert_run(line, exit::FAILED, "unknown-in-body (hidden)");
     assert!(text.contains("unknown-in-output") && !text.contains("planted"), "{text}");

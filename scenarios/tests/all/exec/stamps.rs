@@ -18,10 +18,11 @@ fn a_sender_that_is_ahead_may_be_refused_but_must_not_block_the_others() {
             "exec --no-trace --seed 1 -v --set guarantee.restarts=forget {options} -- python3 newest_stamp.py {mode}"
         )
     };
-    project.assert_run(&line("", "trusts"), exit::FAILED, "as a new sender, whose clock is 2 h ahead");
+    project.assert_run(&line("", "trusts"), exit::FAILED, "a sender's clock is 120 min ahead");
     project.assert_run(&line("--set exec.sender_ahead_ms=0", "trusts"), exit::SUCCESS, UNTESTED);
     for mode in ["doubts", "refuses"] {
-        let text = project.assert_run(&line("--set guarantee.max_refused_percent=0", mode), exit::SUCCESS, "PASSED");
+        let text =
+            project.assert_run(&line("--set guarantee.max_refused_percent=0", mode), exit::SUCCESS, "PASSED");
         assert!(!single_spaced(&text).contains(UNTESTED), "{text}");
     }
 }

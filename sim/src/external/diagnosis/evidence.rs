@@ -10,10 +10,12 @@ use crate::external::files::directory::Directory;
 use crate::external::process::stderr::mentions_certificate;
 use crate::outcome::Outcome;
 use crate::plan::Action;
-use crate::program::Act;
+use crate::plan::keys::program::EXEC;
 use crate::program::prelude::*;
 use crate::program::survey::cause::describe_forgetting;
+use crate::program::{Act, clock_leads_ms};
 use crate::units::FaultId;
+use crate::words::round_time;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -178,7 +180,18 @@ impl Diagnosis {
         let clock_errors = plan.initial_clock_faults().into_iter().map(|fault| fault.what);
         let unnamed = plan.faults.iter().filter(|fault| !self.blamed_crashes.contains(&fault.id));
         let stalls = self.stalled.map(|node| format!("{node} was cut off from the server in a stall"));
-        clock_errors.chain(unnamed.map(|fault| plan.fault_sentence(fault))).chain(stalls).collect()
+        let senders_ahead = clock_leads_ms(plan).into_iter().map(|(_, lead_ms)| {
+            let lead = round_time(lead_ms * 1_000);
+            format!(
+                "a sender's clock is {lead} ahead; if yours cannot be, set {}=0",
+                EXEC.sender_ahead_ms.path
+            )
+        });
+        clock_errors
+            .chain(senders_ahead)
+            .chain(unnamed.map(|fault| plan.fault_sentence(fault)))
+            .chain(stalls)
+            .collect()
     }
 
     /// Creates `folder` with the files that the crash left. Returns false if no traced crash preceded the

@@ -7,7 +7,7 @@ use crate::world::liveness::{has_read_corruption, stored_state_subject};
 
 /// What a run without strace leaves untested.
 pub const NOT_TESTED_WITHOUT_TRACE: &str = "Not tested without tracing: power failures, missing fsyncs, torn writes, crashes during a \
-    request, and attempts to reach outside. A call that confinement refuses is not seen, so it can fail a run.";
+    request, and attempts to reach an outside server.";
 
 /// A packet number of one sender for one receiver.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

@@ -31,7 +31,7 @@ pub fn intern(name: String) -> &'static str {
 /// The name of a reason that a program has given.
 pub fn name_of(reason: String) -> &'static str {
     let shown = masked(reason.as_bytes());
-    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b" -_".contains(byte);
+    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b" -_.,:".contains(byte);
     if shown.len() <= MAX_PLAIN_BYTES && shown.iter().all(is_plain) {
         return intern(reason);
     }

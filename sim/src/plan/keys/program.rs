@@ -127,7 +127,7 @@ declare! {
     SERVER ServerKeys server {
         /// Longest time that a call or a reply takes between a replica and the server, in microseconds. The shortest is a fifth of it.
         latency_us = 500, WAIT_US;
-        /// Packets that are also sent to a second replica while the first is deciding them. Either one copy arrives together with the original, or copies arrive after the first replica's calls to the server. Unless this is 0, odd seeds also hold a request at each of its calls.
+        /// Packets that are also sent to a second replica while the first is deciding them. Either one copy arrives together with the original, or copies arrive after the first replica's calls to the server. Unless this is 0, odd seeds also hold a request at each of its calls, and seeds 2, 6, 10 and so on let one finish between two calls of a waiting copy.
         races = 0, COUNT;
         /// Periods in which one replica or all of them lose their connections to the server and cannot make new ones.
         outages = 0, COUNT;

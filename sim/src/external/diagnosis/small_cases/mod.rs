@@ -82,6 +82,7 @@ impl SmallCases {
             }
             None => builder.refusal_cases(),
         };
+        cases.hints.small_cases.splice(..0, after_sender_ahead(plan, builder.send));
         cases.hints.small_cases.splice(..0, message_cases);
         cases
     }
@@ -131,6 +132,14 @@ fn with_forgeries(case: &Plan, ahead: u64) -> Vec<Plan> {
             with_attack(case, |to| Act::Forge { to, ahead, signature, order: Order::Before })
         })
         .collect()
+}
+
+/// The message of a sender that is ahead, and then that of `send` if it came later.
+fn after_sender_ahead(plan: &Plan, send: &Action) -> Option<Plan> {
+    let is_ahead = |action: &&Action| matches!(action.act.read(), Ok(Act::SendAhead { .. }));
+    let ahead = plan.actions.iter().find(is_ahead).filter(|ahead| ahead.at_us < send.at_us)?;
+    let actions = vec![ahead.clone(), send.clone()];
+    Some(ended_at(without_faults(Plan { actions, ..plan.clone() }), send.at_us + PAUSE_US))
 }
 
 /// For a violation after the faults have ended: a stall alone, and then with the probe that follows it.

@@ -53,7 +53,7 @@ fn recorded(trace: &str) -> Result<Vec<String>, String> {
     }
     steps.extend(recorder.take_operations()?.operations.iter().map(Operation::to_string));
     // A turn ends with this check.
-    recorder.check_outside_files_removed()?;
+    recorder.check_outside_use_ended()?;
     Ok(steps)
 }
 

@@ -33,7 +33,7 @@ impl Layers {
     }
 
     pub fn is_writable(&self, directory: &Path) -> bool {
-        self.uppers.contains_key(&directory.to_owned())
+        self.uppers.contains_key(directory)
     }
 
     pub fn mount_read_only(&mut self, directory: &Path) -> io::Result<()> {

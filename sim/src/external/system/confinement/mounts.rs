@@ -69,7 +69,7 @@ pub fn restore_entry(original: &OwnedFd, path: &Path) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default();
     match Tree::copy_at(original, name.as_ref()).and_then(|tree| tree.attach(path)) {
         // Another process has just removed it.
-        Err(Errno::NOENT) => Ok(()),
+        Err(error) if error == Errno::NOENT || path.symlink_metadata().is_err() => Ok(()),
         result => Ok(result?),
     }
 }

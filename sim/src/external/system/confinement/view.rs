@@ -160,7 +160,7 @@ impl Builder<'_> {
     }
 
     fn treat(&mut self, directory: &Path, treatment: Treatment) -> io::Result<()> {
-        let file_system = self.mounts.get(&directory.to_owned()).map_or("", String::as_str);
+        let file_system = self.mounts.get(directory).map_or("", String::as_str);
         let is_automounted = file_system == "autofs";
         if PLAIN_FILE_SYSTEMS.contains(&file_system) || access(directory, Access::EXEC_OK).is_err() {
             return Ok(());
@@ -177,7 +177,10 @@ impl Builder<'_> {
         }
         let has_overlay = match treatment {
             Treatment::ReadOnlyOverlay => self.layers.mount_read_only(directory).is_ok(),
-            Treatment::WritableOverlay => self.layers.mount_writable(directory, self.wanted).is_ok(),
+            Treatment::WritableOverlay => {
+                self.layers.mount_writable(directory, self.wanted).is_ok()
+                    || self.layers.mount_read_only(directory).is_ok()
+            }
             Treatment::Search => false,
         };
         if has_overlay { Ok(()) } else { self.split(directory, Treatment::Search) }
@@ -199,7 +202,7 @@ impl Builder<'_> {
         entries.iter().try_for_each(|entry| self.treat_entry(entry, treatment))
     }
 
-    fn treat_entry(&mut self, path: &PathBuf, treatment: Treatment) -> io::Result<()> {
+    fn treat_entry(&mut self, path: &Path, treatment: Treatment) -> io::Result<()> {
         if self.islands.contains_key(path)
             || self.allowed.entries.contains(path)
             || path == Path::new(SHARED_MEMORY)

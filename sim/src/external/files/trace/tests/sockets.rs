@@ -27,6 +27,7 @@ fn bind(address: &str) -> String {
 }
 
 const IN_PROGRESS: &str = "-1 EINPROGRESS (Operation now in progress)";
+const REFUSED: &str = "-1 ECONNREFUSED (Connection refused)";
 
 #[test]
 fn a_connection_that_stays_within_the_node_is_permitted() {
@@ -37,8 +38,7 @@ fn a_connection_that_stays_within_the_node_is_permitted() {
         chosen + &connect(&tcp(PORT), "0"),
         // The node's own server was about to start.
         connect(&tcp(PORT), IN_PROGRESS) + &bind(&tcp(PORT)),
-        // A refused connection reaches nothing.
-        connect(&tcp(PORT), "-1 ECONNREFUSED (Connection refused)"),
+        connect(&tcp(PORT), REFUSED) + &bind(&tcp(PORT)),
         // The port that replaces `{port}` in the program's command line is always permitted.
         connect(&tcp(RESERVED_PORT), "0"),
     ] {
@@ -48,7 +48,7 @@ fn a_connection_that_stays_within_the_node_is_permitted() {
 
 #[test]
 fn a_port_that_the_node_has_not_bound_ends_the_run() {
-    for result in ["0", IN_PROGRESS] {
+    for result in ["0", IN_PROGRESS, REFUSED] {
         let error = recorded(&(bind(&tcp(OTHER_PORT)) + &connect(&tcp(PORT), result))).unwrap_err();
         assert!(error.contains("connect localhost:7"), "{error}");
     }
