@@ -109,7 +109,7 @@ fn keys_page() -> String {
         }
         let applies_to = describe_scope(section, protections);
         let rows = sections.entry(section).or_default().entry(applies_to).or_default();
-        *rows += &row(&[&format!("`{name}`"), &key.format(key.default), key.about]);
+        *rows += &row(&[&format!("`{name}`"), &key.describe_default(), key.about]);
     }
     for (section, tables) in sections {
         page += &format!("\n## `[{section}]`\n");

@@ -105,7 +105,7 @@ fn key_terms() -> Vec<Term> {
     };
     let mut terms: Vec<Term> = scenario_file::top_level_keys().into_iter().map(top_level_term).collect();
     for keys::SharedKey { key, protections } in keys::all() {
-        let values = format!("{}, default {}", keys::describe_range(key), key.format(key.default));
+        let values = format!("{}, default {}", keys::describe_range(key), key.describe_default());
         let mut details = vec![("for", protections.join(", ")), ("values", values)];
         // If protections define one path differently, append each further definition to the first.
         match terms.iter_mut().find(|term| term.name == key.path) {

@@ -220,7 +220,7 @@ mod tests {
             ("crash-mid-batch", &["links.channels=2", "crashes.at_time=1000000"][..], "crashes.at_time"),
             ("reference-misses", &["peers.chunk_bytes=1000"], "peers.chunk_bytes"),
             ("skewed-clocks", &["config.slots=1"], "config.slots"),
-            ("retirement", &["peers.long_bursts=1"], "peers.long_bursts"),
+            ("retirement", &["load.bytes=60000000"], "load.bytes"),
         ] {
             let error =
                 rejection(scenario, settings).unwrap_or_else(|| panic!("{scenario} {settings:?} can be run"));

@@ -108,7 +108,7 @@ fn describe_traffic(scenario: &Scenario, metrics: &Metrics) -> Vec<String> {
         }
         // Only a scenario that delays its traffic has a flood before it.
         if series.key().path == ADVERSARIES.flood_waves.path
-            && !scenario.draws.contains_key(TRAFFIC.start_ms.path)
+            && scenario.distribution(&TRAFFIC.start_ms).bounds().1 <= TRAFFIC.start_ms.default
         {
             sentences.push(OPEN_STREAMS.to_owned());
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::process::Output;
 
 const NETWORK: &str = "format = 1\nname = 'net'\nnodes = 12\ncrypto = 'keyed-hash'\n\
-    links = { hubs = 2, chords = 0, latency_us = '10ms', ordered_per_mille = 1000 }\n";
+    links = { hubs = 2, neighbours = 1, latency_us = '10ms' }\n";
 
 const FLOWS: &str = "[traffic]\nduration_ms = '4s'\nflows = [\n\
     { from = 'spokes', to = 'hubs', class = 'control', sender_rate_per_s = 2, bytes = 96 },\n\
@@ -42,7 +42,7 @@ fn a_sender_divides_its_rate_among_the_receivers_that_it_has_a_link_with() {
         let sends = list(&plan, "actions").filter(|send| send["class"] == class);
         BTreeSet::from_iter(sends.map(|send| (send["node"].as_u64().unwrap(), send["to"].as_u64().unwrap())))
     };
-    // Nodes 2 to 6 are the spokes of hub 0, and the others those of hub 1. The ring adds 1-2 and 11-0.
+    // Nodes 2 to 6 are the spokes of hub 0, and the others those of hub 1. Neighbours add 1-2 and 11-0.
     let to_hubs = (2..12).map(|spoke| (spoke, u64::from(spoke > 6))).chain([(2, 1), (11, 0)]);
     assert_eq!(routes("control"), to_hubs.collect());
     assert_eq!(routes("storage"), [2, 7, 8, 9, 10, 11].map(|spoke| (1, spoke)).into());

@@ -78,7 +78,7 @@ fn boots_that_fail_to_write_their_counter_do_not_fill_the_disk() {
 fn run_crowded(store: &str, script: &[String]) -> String {
     let capacity = if store == "files" { 20_000 } else { 8_800 };
     let keys = format!(
-        "protection = 'guard'\nnodes = 32\nmachines.disk_capacity_bytes = {capacity}\n\
+        "protection = 'guard'\nnodes = 32\nmachines = {{ disk_capacity_bytes = {capacity}, block_bytes = 512 }}\n\
          guard = {{ store = '{store}', journal_spare_bytes = 0 }}"
     );
     let crowd = Vec::from_iter((1..=30).map(|peer| send(peer, peer, 0)));
@@ -114,7 +114,7 @@ fn delivered(output: &str) -> u32 {
 
 #[test]
 fn idle_peers_on_a_full_disk_excuse_no_refusal() {
-    let keys = "protection = 'guard'\nnodes = 92\nmachines.disk_capacity_bytes = 23500\n\
+    let keys = "protection = 'guard'\nnodes = 92\nmachines = { disk_capacity_bytes = 23500, block_bytes = 512 }\n\
         guard = { store = 'journal', journal_spare_bytes = 0, inherited_peers = 2 }";
     let mut script = Vec::from_iter((1..=90).map(|peer| send(peer, peer, 0)));
     script.extend([send(1, 0, 91), send(9_000, 91, 0)]);
@@ -124,7 +124,7 @@ fn idle_peers_on_a_full_disk_excuse_no_refusal() {
 
 #[test]
 fn a_journal_that_a_burst_has_enlarged_shrinks_on_a_full_disk() {
-    let keys = "protection = 'guard'\nnodes = 31\nmachines = { disk_capacity_bytes = 50000, flush_us = 50000 }\n\
+    let keys = "protection = 'guard'\nnodes = 31\nmachines = { disk_capacity_bytes = 50000, block_bytes = 512, flush_us = 50000 }\n\
         guard = { store = 'journal', journal_spare_bytes = 10240 }";
     let mut script = Vec::from_iter((1..=3).flat_map(|at_s| (1..=30).map(move |peer| send(at_s, peer, 0))));
     script.push("{ at_us = '10s', do = 'send', node = 1, to = 0, count = 40, every_us = '1s' }".to_owned());
@@ -144,8 +144,7 @@ fn a_fault_excuses_only_the_space_and_the_batch_that_it_has_struck() {
 
 #[test]
 fn a_flood_in_one_batch_leaves_no_note_that_fills_the_disk() {
-    let keys =
-        "nodes = 3\nmachines = { disk_capacity_bytes = 12000, flush_us = 200000, concurrent_files = 1 }";
+    let keys = "nodes = 3\nmachines = { disk_capacity_bytes = 12000, block_bytes = 512, flush_us = 200000, concurrent_files = 1 }";
     let flood = "{ at_us = '1s', do = 'flood', node = 1, to = 0, count = 90, every_us = '1ms' }".to_owned();
     for mut script in [vec![], vec![restart(20)]] {
         script.extend([flood.clone(), send(30, 2, 0)]);
@@ -157,7 +156,7 @@ fn a_flood_in_one_batch_leaves_no_note_that_fills_the_disk() {
 fn a_full_table_becomes_dormant_without_space_for_a_second_copy() {
     for (store, capacity) in [("files", 42_000), ("journal", 16_000)] {
         let keys = format!(
-            "protection = 'guard'\nnodes = 22\nmachines.disk_capacity_bytes = {capacity}\n\
+            "protection = 'guard'\nnodes = 22\nmachines = {{ disk_capacity_bytes = {capacity}, block_bytes = 512 }}\n\
              guard = {{ store = '{store}', journal_spare_bytes = 0, asks_for_counter = 1, max_peers = 20 }}"
         );
         // The first message of each peer only starts its migration.
@@ -169,7 +168,7 @@ fn a_full_table_becomes_dormant_without_space_for_a_second_copy() {
 
 #[test]
 fn a_journal_beside_which_no_file_fits_is_shortened() {
-    let keys = "protection = 'guard'\nnodes = 21\nmachines.disk_capacity_bytes = 21500\n\
+    let keys = "protection = 'guard'\nnodes = 21\nmachines = { disk_capacity_bytes = 21500, block_bytes = 512 }\n\
         guard = { store = 'journal', journal_spare_bytes = 16384 }";
     // Sixteen commits use up the room.
     for mut script in [vec![], vec![restart(165)]] {
@@ -184,14 +183,15 @@ fn interrupted_first_opens_do_not_use_up_the_disk() {
         "{ at_us = 0, do = 'process-crash', node = 0, step = 'open-directory-flushed', down_us = '10ms', \
         repeat = 16, repeat_every_us = '10ms' }"
             .to_owned();
-    let keys = "protection = 'guard'\nnodes = 2\nmachines.disk_capacity_bytes = 8000";
+    let keys =
+        "protection = 'guard'\nnodes = 2\nmachines = { disk_capacity_bytes = 8000, block_bytes = 512 }";
     assert_eq!(delivered(&run(keys, &[fault, send(20, 1, 0)], "")), 1);
 }
 
 #[test]
 fn first_opens_whose_flushes_fail_use_up_no_space() {
     let fault = "{ at_us = 0, do = 'failed-directory-flush', node = 0, lasts_us = '200ms' }".to_owned();
-    let keys = "nodes = 2\ndisk = 'strict'\nmachines.disk_capacity_bytes = 5000";
+    let keys = "nodes = 2\ndisk = 'strict'\nmachines = { disk_capacity_bytes = 5000, block_bytes = 512 }";
     let output = run(keys, &[fault, send(1, 1, 0)], "");
     assert_eq!(delivered(&output), 1, "{output}");
 }

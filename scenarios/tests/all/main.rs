@@ -4,6 +4,7 @@
 mod account;
 mod all_faults;
 mod applied_settings;
+mod as_written;
 mod bench_admissions;
 mod bottleneck;
 mod browser;

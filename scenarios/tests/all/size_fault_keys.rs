@@ -36,7 +36,8 @@ const CASES: &str = "
     guard | load.messages=40 | load.bursts=1 load.every_us=100ms | burst of 40 messages
     guard | load.every_us=3s | load.bursts=1 load.messages=2 | burst lasting 3 s
     guard | load.replay_after_ms=1h | load.replays=1 | adjusted
-    streams | clocks.offset_ms=10m | clocks.skewed_per_mille=500 | adjusted
+    streams | clocks.offset_ms=10m | clocks.skewed_per_mille=500 | clock difference of 600 s
+    streams | clocks.offset_ms=10m | clocks.skewed_per_mille=500 config.clock_tolerance_ms=3s | adjusted
     streams | load.messages=40 | load.bursts=1 load.every_us=100ms | burst of 40 messages
     streams | load.every_us=1s | load.bursts=1 | burst lasting 3 s
     streams | handlers.lasts_ms=3s | handlers.stalls=1 | fault lasting 3 s

@@ -57,7 +57,7 @@ fn short_limits_are_raised_together_and_no_defence_is_lowered() {
             "config.stream_capacity=15616",
             "config.quota_messages_per_s=10",
             "config.quota_records=4",
-            "machines.disk_capacity_bytes=100000000"
+            "machines.disk_capacity_bytes=170000000"
         ])
     );
     assert_eq!(limit(&result, "config.slot_floor")["recommended"], 32);
@@ -78,7 +78,7 @@ fn a_numbered_attacker_is_never_the_receiver_and_its_flood_is_given_no_room() {
         assert!(matches!(plan["actions"][0]["to"].as_u64(), Some(0 | 2)));
     }
     let result = folder.json("size s.toml --long-run 0 --seeds 1 --json");
-    assert_eq!(result["settings"], json!(["config.slot_floor=4", "machines.disk_capacity_bytes=110000000"]));
+    assert_eq!(result["settings"], json!(["config.slot_floor=4", "machines.disk_capacity_bytes=180000000"]));
     // The honest streams, and the attacker's floor and pool.
     assert_eq!(limit(&result, "config.stream_capacity")["peak"], 3 + 4 + 5);
 }

@@ -228,7 +228,8 @@ fn there_is_no_answer_if_every_value_up_to_the_clamp_passes() {
 fn a_range_that_is_clamped_throughout_is_refused_before_any_run() {
     // Any run would exceed the limit on polls.
     let question = "steady-streams --vary clocks.offset_ms=10m..20m --require refused==0 --max-polls 1";
-    let result = search(question, "clocks.skewed_per_mille=500", exit::INCOMPLETE);
+    let result =
+        search(question, "clocks.skewed_per_mille=500 config.clock_tolerance_ms=3s", exit::INCOMPLETE);
     assert_mentions(&result["answer"], "cannot apply 10 min");
     assert_mentions(&result["answer"], "raise config.clock_tolerance_ms");
 }

@@ -1,7 +1,7 @@
 //! Records of settings that a plan does not apply as requested.
 //!
 //! For example, generation shortens a fault that does not fit into the run. The output lists each such change
-//! under `adjusted`, so that a passing run is not mistaken for a test of the requested value.
+//! under `adjusted`. Unless the change is harmless, the run does not show that a requirement is met.
 
 use super::{CommonFields, Plan};
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,7 @@ use crate::words::count;
 const MAX_MESSAGES: u64 = 100_000_000;
 
 /// The largest message, unless its protection has a lower limit.
-const MAX_MESSAGE_BYTES: u32 = 60_000_000;
+pub(super) const MAX_MESSAGE_BYTES: u32 = 60_000_000;
 
 #[derive(Default)]
 pub(crate) struct MessageTotal(u64);

@@ -8,6 +8,7 @@ use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
 use super::keys::program::{ATTACKS, LOAD};
 use super::keys::properties::{DurationPart, ExecSupport, Subject, Topology};
+use super::message_limits::MAX_MESSAGE_BYTES;
 use super::script::Script;
 use super::stalls::Stalls;
 use super::traffic::Flow;
@@ -29,6 +30,8 @@ pub struct Key {
     pub range: RangeInclusive<i64>,
     /// The value used if a scenario omits the key.
     pub default: i64,
+    /// Describes the default, if omitting the key is not always the same as setting it to `default`.
+    pub(crate) varying_default: Option<&'static str>,
     /// The kind of fault whose amount it sets, for swarm testing.
     pub kind: Option<Kind>,
     /// How its value is written.
@@ -69,6 +72,7 @@ impl Key {
             about,
             range,
             default,
+            varying_default: None,
             kind,
             notation: Notation::Integer,
             needs: &[],
@@ -96,6 +100,26 @@ impl Key {
     /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.
     pub fn format(&self, value: i64) -> String {
         self.notation.format(value)
+    }
+
+    /// Whether setting it confines the random clock faults. The keys of a third party have no properties, so the
+    /// name decides.
+    pub fn is_clock_tolerance(&self) -> bool {
+        self.path.ends_with(".clock_tolerance_ms")
+    }
+
+    /// Whether setting it to its default never changes a run.
+    pub fn has_fixed_default(&self) -> bool {
+        self.varying_default.is_none() && !self.is_clock_tolerance()
+    }
+
+    /// What applies if a scenario omits it.
+    pub fn describe_default(&self) -> String {
+        match self.varying_default {
+            Some(description) => description.to_owned(),
+            None if self.is_clock_tolerance() => "unset".to_owned(),
+            None => self.format(self.default),
+        }
     }
 }
 
@@ -188,6 +212,8 @@ pub struct Scenario {
     pub flows: Vec<Flow>,
     /// Whether its plans mark their hubs and spokes.
     pub records_roles: bool,
+    /// Whether `time.fit_faults` is on only because a setting gives the duration of a fault.
+    pub is_fitting_implied: bool,
     /// The value of `machines.stalls_us`.
     pub stalls: Stalls,
     /// The log that is its load.
@@ -216,6 +242,7 @@ impl Scenario {
             script: Script::default(),
             flows: Vec::new(),
             records_roles: false,
+            is_fitting_implied: false,
             stalls: Default::default(),
             log: None,
             seeds_per_thousand: 1_000,
@@ -270,6 +297,7 @@ pub(crate) const TIME_MS: RangeInclusive<i64> = 0..=604_800_000;
 pub(crate) const TIME_US: RangeInclusive<i64> = 0..=604_800_000_000;
 /// The range of the latency of one frame or one disk operation.
 pub(crate) const WAIT_US: RangeInclusive<i64> = 0..=MAX_WAIT_US as i64;
+pub(crate) const MESSAGE_BYTES: RangeInclusive<i64> = 1..=MAX_MESSAGE_BYTES as i64;
 /// The range of a size that has no upper limit.
 pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 

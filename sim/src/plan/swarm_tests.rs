@@ -53,6 +53,8 @@ fn levels_occur_in_proportion_to_their_weights() {
     }
 }
 
+const HALF_ORDERED: (&str, Draw) = ("links.ordered_per_mille", Draw::Fixed(500));
+
 /// The levels of one seed, in a scenario that sets only these keys.
 fn levels_with(settings: &[(&'static str, Draw)]) -> Levels {
     const NODES: u32 = 8;
@@ -63,15 +65,15 @@ fn levels_with(settings: &[(&'static str, Draw)]) -> Levels {
 }
 
 #[test]
-fn only_unordered_channels_have_a_level_by_default() {
-    // Half of all links are unordered by default, so this kind is enabled without any setting.
-    assert_eq!(levels_with(&[]).keys().collect::<Vec<_>>(), ["unordered-channels"]);
+fn no_kind_has_a_level_by_default() {
+    assert!(levels_with(&[]).is_empty());
+    assert_eq!(levels_with(&[HALF_ORDERED]).keys().collect::<Vec<_>>(), ["unordered-channels"]);
 }
 
 #[test]
 fn enabling_a_kind_does_not_change_the_level_of_another() {
-    let with_partitions = levels_with(&[("network.partitions", Draw::Between(0, 2))]);
-    assert_eq!(with_partitions["unordered-channels"], levels_with(&[])["unordered-channels"]);
+    let with_partitions = levels_with(&[HALF_ORDERED, ("network.partitions", Draw::Between(0, 2))]);
+    assert_eq!(with_partitions["unordered-channels"], levels_with(&[HALF_ORDERED])["unordered-channels"]);
 }
 
 #[test]
@@ -83,7 +85,7 @@ fn a_kind_has_a_level_only_once_the_key_that_it_depends_on_is_set() {
         ("crashes.in_open_per_mille", Draw::Fixed(300)),
         ("clocks.offset_ms", Draw::Between(-5, 5)),
     ];
-    assert_eq!(levels_with(&settings).keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
+    assert_eq!(levels_with(&settings).keys().collect::<Vec<_>>(), ["partitions"]);
 
     settings.push(("crashes.in_commit", Draw::Fixed(1)));
     settings.push(("clocks.skewed_per_mille", Draw::Fixed(100)));

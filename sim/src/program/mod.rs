@@ -82,7 +82,7 @@ pub trait Program: Send + Sync + 'static {
     const ID: &'static str;
 
     /// The program's own scenario keys, declared with [`section!`](crate::section) and read with
-    /// [`Peer::config`]. If a key is named `clock_tolerance_ms`, clock faults are reduced to stay within it.
+    /// [`Peer::config`]. If a scenario sets a key named `clock_tolerance_ms`, clock faults stay within it.
     const SECTIONS: &'static [Section] = &[];
 
     /// Like [`SECTIONS`](Self::SECTIONS), but a plan omits these keys if they have their defaults, so the

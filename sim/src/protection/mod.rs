@@ -24,7 +24,7 @@ use crate::metrics::Instrument;
 use crate::outcome::Violation;
 use crate::plan::cycles::{Cycle, Load};
 use crate::plan::script::EntryKind;
-use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario};
+use crate::plan::{Draft, Entry, Fault, FaultDescription, LinkPlan, Plan, PlanError, Scenario};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::liveness::{FailedRetry, Reason};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -90,11 +90,6 @@ pub trait Protection: Send + Sync + 'static {
 
     /// The actions and faults that a script can have, besides the faults that all protections share.
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {
-        Vec::new()
-    }
-
-    /// The keys that have another default in a scenario with a script.
-    fn script_defaults(&self) -> Vec<(&'static Key, i64)> {
         Vec::new()
     }
 

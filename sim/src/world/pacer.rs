@@ -86,7 +86,7 @@ pub(crate) struct Pacer {
     /// The key in `flows` of each closed loop.
     closed_loops: SortedMap<ActionId, u32>,
     /// The size of each message of an action, if a log gives them.
-    sizes: SortedMap<ActionId, Vec<u16>>,
+    sizes: SortedMap<ActionId, Vec<u32>>,
     /// The measurement window, if the plan has traffic.
     pub window: Option<Range<SimTime>>,
     pub(super) overdue: Overdue,
@@ -162,6 +162,6 @@ impl Pacer {
     /// The size of a message whose action specifies `planned` bytes.
     pub fn message_bytes(&self, message: MessageId, planned: u32) -> u32 {
         let sizes = self.sizes.get(&message.action);
-        sizes.map_or(planned, |sizes| planned.min(sizes[message.ordinal as usize % sizes.len()].into()))
+        sizes.map_or(planned, |sizes| planned.min(sizes[message.ordinal as usize % sizes.len()]))
     }
 }

@@ -133,8 +133,8 @@ fn a_crash_empties_the_queue() {
 
 #[test]
 fn the_model_is_stored_in_the_plan_and_hidden_from_the_protection() {
-    let (default_plan, _) = flusher_plan(1, &[]);
-    assert!(!default_plan.to_json().contains("disk_model"));
+    let (plain_plan, _) = flusher_plan(1, &[("machines.block_bytes", 512)]);
+    assert!(!plain_plan.to_json().contains("disk_model"));
     let (original, receiver) = flusher_plan(2, SERIAL);
     let mut read_back = Plan::from_json_of(&original.to_json(), &[original.protection]).unwrap();
     assert_eq!(read_back, original);

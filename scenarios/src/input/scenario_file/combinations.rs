@@ -4,7 +4,7 @@ use super::reader::{Reader, ScenarioError, Setting};
 use groundhog_sim::internal::plan::keys::program::LOAD;
 use groundhog_sim::internal::plan::keys::{LINKS, too_many_bursts};
 use groundhog_sim::internal::plan::traffic;
-use groundhog_sim::plan::{Key, Scenario};
+use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// Checks the rules that involve several keys.
 pub(super) fn check_combinations(
@@ -47,10 +47,24 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         .or_else(|| too_many_bursts(scenario))
 }
 
+/// Whether the file describes a load besides that of its script. A default that is written out describes nothing.
+pub(super) fn has_unscripted_load(reader: &Reader<'_>, keys: &[&Key], scenario: &Scenario) -> bool {
+    let is_of_load = |key: &Key| ["load.", "traffic."].iter().any(|section| key.path.starts_with(section));
+    let is_default =
+        |key: &Key| scenario.get(key.path) == Some(&Draw::Fixed(key.default)) && key.has_fixed_default();
+    keys.iter().any(|key| is_of_load(key) && reader.has_in_file(key.path) && !is_default(key))
+}
+
 /// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it
-/// in any of these forms, removes the forms that only the file gave, so that the setting replaces them.
+/// in any of these forms, removes the forms that only the file gave, so that the setting replaces them. An
+/// amount of 0 in the file is the same as none.
 pub(super) fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
+    if traffic::is_used(scenario) {
+        scenario.draws.retain(|key, draw| {
+            is_set(key) || !traffic::AMOUNT_KEYS.contains(key) || *draw != Draw::Fixed(0)
+        });
+    }
     let can_be_positive = |key: &str| {
         let Some(draw) = scenario.draws.get(key) else { return false };
         let (_, max) = draw.bounds();

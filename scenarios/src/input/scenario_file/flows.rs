@@ -6,9 +6,10 @@ use super::values::{distribution, invalid, keyword, text_of};
 use crate::words::spelling::nearest;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_sim::internal::plan::keys::program::LOAD;
 use groundhog_sim::internal::plan::keys::streams::RELAYS;
 use groundhog_sim::internal::plan::script::NodeName;
-use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section};
+use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section, is_used};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Protected;
 use toml::de::DeValue;
@@ -18,37 +19,56 @@ const LIST: EntryList = EntryList { path: "traffic.flows", first_field: "from" }
 /// Each flow can become an action for each link, so a plan has no room for many more.
 const MAX_FLOWS: usize = 1_000;
 
-/// Removes the flows from `reader`, which knows only keys with fixed names.
-pub(super) fn take<'a>(
-    reader: &mut Reader<'a>,
-    protection: Protected,
-) -> Result<Vec<EntrySource<'a>>, ScenarioError> {
-    if has_traffic_section(protection) { LIST.take(reader) } else { Ok(Vec::new()) }
+/// The flows as the file and the settings give them.
+#[derive(Default)]
+pub(super) struct FlowSource<'a> {
+    entries: Vec<EntrySource<'a>>,
+    /// The error to report if the list is given, but leaves the scenario without a load of its own.
+    if_empty: Option<ScenarioError>,
 }
 
-pub(super) fn apply(
-    reader: &Reader<'_>,
-    entries: &[EntrySource<'_>],
-    scenario: &mut Scenario,
-) -> Result<(), ScenarioError> {
-    if entries.is_empty() {
-        return Ok(());
+impl<'a> FlowSource<'a> {
+    /// Removes the flows from `reader`, which knows only keys with fixed names.
+    pub fn take(reader: &mut Reader<'a>, protection: Protected) -> Result<Self, ScenarioError> {
+        if !has_traffic_section(protection) {
+            return Ok(Self::default());
+        }
+        let message = "expected at least one flow, or another load such as traffic.rate_per_s or load.bursts";
+        let if_empty = reader.error_at(LIST.path, message.to_owned());
+        Ok(Self { entries: LIST.take(reader)?, if_empty })
     }
-    if let Some(EntrySource { location, .. }) = entries.get(MAX_FLOWS) {
-        let message = format!("a scenario may have at most {MAX_FLOWS} flows");
-        return Err(ScenarioError { location: location.clone(), message });
+
+    /// Fails if the default random load would run in place of an empty list.
+    pub fn check_emptiness(self, scenario: &Scenario) -> Result<(), ScenarioError> {
+        let has_load =
+            is_used(scenario) || scenario.script.has_sends() || scenario.draws.contains_key(LOAD.bursts.path);
+        match self.if_empty {
+            Some(error) if !has_load => Err(error),
+            _ => Ok(()),
+        }
     }
-    let amounts = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight, &TRAFFIC.log];
-    let amounts = amounts.map(|key| (key, "give each flow a rate, or use traffic.scale"));
-    let senders = [&TRAFFIC.senders, &RELAYS.relays, &RELAYS.newcomers].map(|key| (key, "leave it out"));
-    for (key, remedy) in amounts.into_iter().chain(senders) {
-        reader
-            .error_at(key.path, format!("traffic.flows replaces this key; {remedy}"))
-            .map_or(Ok(()), Err)?;
+
+    pub fn apply(&self, reader: &Reader<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+        let entries = &self.entries;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        if let Some(EntrySource { location, .. }) = entries.get(MAX_FLOWS) {
+            let message = format!("a scenario may have at most {MAX_FLOWS} flows");
+            return Err(ScenarioError { location: location.clone(), message });
+        }
+        let amounts = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight, &TRAFFIC.log];
+        let amounts = amounts.map(|key| (key, "give each flow a rate, or use traffic.scale"));
+        let senders = [&TRAFFIC.senders, &RELAYS.relays, &RELAYS.newcomers].map(|key| (key, "leave it out"));
+        for (key, remedy) in amounts.into_iter().chain(senders) {
+            reader
+                .error_at(key.path, format!("traffic.flows replaces this key; {remedy}"))
+                .map_or(Ok(()), Err)?;
+        }
+        let flows = entries.iter().enumerate().map(|(index, entry)| read(reader, index, entry, scenario));
+        Flow::add_all(flows.collect::<Result<_, _>>()?, scenario);
+        Ok(())
     }
-    let flows = entries.iter().enumerate().map(|(index, entry)| read(reader, index, entry, scenario));
-    Flow::add_all(flows.collect::<Result<_, _>>()?, scenario);
-    Ok(())
 }
 
 /// Reads one flow, and stores its numbers in `scenario`.

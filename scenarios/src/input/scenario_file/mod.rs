@@ -20,7 +20,7 @@ pub use combinations::conflict;
 pub use reader::{ScenarioError, Setting};
 
 use crate::process::registration::documented_protections;
-use combinations::{check_combinations, replace_traffic_amount};
+use combinations::{check_combinations, has_unscripted_load, replace_traffic_amount};
 use groundhog_reports::internal::threshold_names;
 use groundhog_sim::internal::plan::{Notation, series};
 use groundhog_sim::internal::quantity::Unit;
@@ -119,7 +119,6 @@ pub fn read_among(
     let protection = read_protection(&first_pass, available)?.unwrap_or(available[0]);
     let keys = ProtectionKeys::new(protection);
 
-    let keeps_load = ["load", "traffic"].iter().any(|section| first_pass.has(section));
     // A parsed file takes many times the memory of its text.
     drop(first_pass);
     let mut reader = Reader::new(file, text, keys.all_valid_paths())?;
@@ -129,7 +128,7 @@ pub fn read_among(
     let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
     let script = script::ScriptSource::take(&mut reader, protection)?;
-    let flows = flows::take(&mut reader, protection)?;
+    let flows = flows::FlowSource::take(&mut reader, protection)?;
     reader.reject_unknown_keys()?;
     if read_protection(&reader, available)?.is_some_and(|selected| selected.id() != protection.id()) {
         let message = format!("this scenario is for {}; only its file can change that", protection.id());
@@ -143,10 +142,12 @@ pub fn read_among(
     read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
     read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
 
+    let keeps_load = has_unscripted_load(&reader, &keys.section_keys, &scenario);
     script.add_to(&mut scenario, keeps_load);
     replace_traffic_amount(&mut scenario, settings);
-    flows::apply(&reader, &flows, &mut scenario)?;
+    flows.apply(&reader, &mut scenario)?;
     log::apply(&reader, file, settings, &mut scenario)?;
+    flows.check_emptiness(&scenario)?;
     // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
     // fault.
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
@@ -216,6 +217,7 @@ fn read_top_level(
         script: Default::default(),
         flows: Vec::new(),
         records_roles: false,
+        is_fitting_implied: false,
         stalls: Default::default(),
         log: None,
         name: reader.required("name", string)?,

@@ -152,6 +152,10 @@ impl<'a> Reader<'a> {
         self.find(key).is_some()
     }
 
+    pub fn has_in_file(&self, key: &str) -> bool {
+        self.assignments.iter().any(|assignment| assignment.key == key && !assignment.is_setting)
+    }
+
     fn sections(&self) -> impl Iterator<Item = &'a str> {
         self.sections.iter().copied()
     }

@@ -1,5 +1,6 @@
 //! A [`Target`] is what a command runs: a scenario, which generates one plan per seed, or a fixed plan.
 
+mod departures;
 mod find;
 mod requirements;
 mod seeds;

@@ -55,6 +55,9 @@ impl Target {
 
     /// Why runs with these metrics do not show that `check` holds for the real load, as a clause with a remedy.
     pub fn doubt(&self, check: &Check, metrics: &Metrics) -> Option<String> {
+        if let Some(departure) = self.departure(check, metrics) {
+            return Some(departure);
+        }
         let scenario = self.as_scenario()?;
         let is_set = |path: &str| self.set_keys.iter().any(|key| key == path);
         if invented_senders::are_used(&self.argument, scenario, is_set)

@@ -244,11 +244,18 @@ impl Arrivals {
         Ok(number)
     }
 
-    fn read_size(&mut self, text: &str) -> Result<u16, String> {
+    fn read_size(&mut self, text: &str) -> Result<u32, String> {
         let bytes = whole_number(text, Field::Size, Unit::Bytes(1))?;
-        let clamped = bytes.clamp(1, TRAFFIC.bytes.range.end().unsigned_abs());
-        self.remarks.clamped_sizes += u64::from(clamped != bytes);
-        Ok(clamped as u16)
+        let max_bytes = TRAFFIC.bytes.range.end().unsigned_abs();
+        if bytes > max_bytes {
+            return Err(format!(
+                "a message may have {} bytes, but this one has {}; ignore the sizes with traffic.columns=size=",
+                count(max_bytes),
+                count(bytes)
+            ));
+        }
+        self.remarks.zero_sizes += u64::from(bytes == 0);
+        Ok(bytes.max(1) as u32)
     }
 
     pub fn finish(mut self) -> Result<Reading, String> {

@@ -33,7 +33,7 @@ pub struct Remarks {
     pub address_fields: Vec<String>,
     /// Whether a time looks like `1.250`, in a unit so small that the point may separate thousands.
     pub has_grouped_time: bool,
-    pub clamped_sizes: u64,
+    pub zero_sizes: u64,
     pub missing_counts: u64,
     pub missing_sizes: u64,
     /// The number of messages without a sender, if they are few.
@@ -124,10 +124,8 @@ impl Remarks {
             text +=
                 &format!(" Took {} as {}.", counted(self.missing_sizes, "missing size"), TRAFFIC.bytes.path);
         }
-        if self.clamped_sizes > 0 {
-            let sizes = counted(self.clamped_sizes, "size");
-            let max_bytes = count(TRAFFIC.bytes.range.end().unsigned_abs());
-            text += &format!(" Changed {sizes} to fit 1 to {max_bytes} bytes.");
+        if self.zero_sizes > 0 {
+            text += &format!(" Took {} of 0 as 1 byte.", counted(self.zero_sizes, "size"));
         }
         text
     }

@@ -65,6 +65,7 @@ impl Metrics {
             by_node: measured.by_node.clone(),
             fault_sizes: measured.fault_sizes.clone(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
+            adjustments: totals.setup.adjustments.clone(),
             account: totals.account.clone(),
             seeds,
             ..Self::default()

@@ -11,6 +11,7 @@ use groundhog_sim::internal::metrics::NodeLoads;
 use groundhog_sim::internal::metrics::{Account, FaultEffect, FaultSize, Footprint, Period, Removal};
 use groundhog_sim::internal::protection::LimitRefusal;
 use groundhog_sim::metrics::FOOTPRINT;
+use groundhog_sim::plan::Adjustment;
 use groundhog_sim::protection::Limit;
 use percentiles::PercentileSamples;
 use std::collections::{BTreeMap, BTreeSet};
@@ -132,6 +133,8 @@ pub struct Metrics {
     pub effects: BTreeMap<String, (FaultEffect, Option<Removal>)>,
     /// Whether senders share nodes. Those skip work, such as a first lease, so each latency is a lower bound.
     pub shares_nodes: bool,
+    /// The settings and script entries that some run did not apply as they were written.
+    pub adjustments: Vec<Adjustment>,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
     /// The number of seeds, and at least 1. It is a float because totals are divided by it.

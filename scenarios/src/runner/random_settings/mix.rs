@@ -21,7 +21,7 @@ pub fn mix(base: &Scenario, other: &Scenario, seed: u64, settings: &mut Vec<Sett
     let budget = estimate_work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
     let mut values: Vec<(&'static Key, i64)> = Vec::new();
     for key in base.protection.vocabulary().keys().filter(|key| other.draws.contains_key(key.path)) {
-        let is_taken = settings.iter().any(|setting| setting.key == key.path);
+        let is_taken = !key.is_clock_tolerance() && settings.iter().any(|setting| setting.key == key.path);
         // A protection need not meet a guarantee that its author stated for other settings.
         let is_guarantee = key.path.split('.').next() == Some(GUARANTEE_SECTION.name);
         let wins = !base.draws.contains_key(key.path) || dice.per_mille(500);

@@ -89,6 +89,13 @@ pub fn small_network(base: &Scenario, nodes: u32, settings: &mut Vec<Setting>) -
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
         settings.push(setting(FIT_FAULTS, 0));
     }
+    // A protection need not survive random clocks that exceed its tolerance.
+    for key in base.protection.vocabulary().keys().filter(|key| key.is_clock_tolerance()) {
+        if !base.draws.contains_key(key.path) {
+            scenario.draws.insert(key.path, Draw::Fixed(key.default));
+            settings.push(setting(key.path, key.default));
+        }
+    }
     scenario
 }
 

@@ -9,7 +9,7 @@ use groundhog_sim::internal::plan::traffic::log::Row;
 use groundhog_sim::internal::protection::Tokens;
 
 /// The tokens that a message takes, by the size that its log gives it.
-pub fn cost(tokens: Tokens, load: &Load<'_>) -> impl Fn(Option<u16>) -> f64 + use<> {
+pub fn cost(tokens: Tokens, load: &Load<'_>) -> impl Fn(Option<u32>) -> f64 + use<> {
     let default_bytes = load.value(&TRAFFIC.bytes);
     move |bytes| if tokens == Tokens::BytesOfStream { bytes.map_or(default_bytes, f64::from) } else { 1.0 }
 }

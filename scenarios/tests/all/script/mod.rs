@@ -177,7 +177,7 @@ fn a_missed_custody_stall_is_explained_by_what_happened_to_its_mail() {
             "displaced the mail",
         ),
     ] {
-        Scripted::new("config.quota_messages_per_s = 0", &[OTHER_SEND, STALL, entry]).assert(
+        Scripted::new("config.quota_messages_per_s = 0\nlinks.hubs = 4", &[OTHER_SEND, STALL, entry]).assert(
             command,
             exit::SUCCESS,
             expected,
@@ -259,7 +259,7 @@ fn an_invalid_entry_is_an_error_with_its_line() {
         ("do = 'redirect'", "of another protection (guard, registry, receipts, exec)"),
         ("do = 'send', node = 1, to = 2, route = { choices = ['links', 'ring', 'out-of-band'] }", "no ring"),
         ("do = 'send', node = 1, to = 1", "another node"),
-        ("do = 'send', node = 1, to = 2, bytes = { min = 1, max = 61441 }", "a frame holds at most"),
+        ("do = 'send', node = 1, to = 2, bytes = { min = 1, max = 59000001 }", "in chunks holds at most"),
     ] {
         let text = Scripted::new("", &[SEND, entry]).assert("run test.toml", exit::ERROR, expected);
         assert!(text.contains("test.toml:7: script.1"), "{text}");

@@ -13,6 +13,9 @@ use std::sync::PoisonError;
 /// The remedy for anything that does not fit into the period with faults.
 pub(crate) const LONGER_CHAOS: &str = "raise time.chaos_ms";
 
+/// The remedy for a fault whose random start leaves too little of that period.
+pub(super) const FIT_FAULTS: &str = "set time.fit_faults=1";
+
 /// The remedy for a fault of the measured time that needs an earlier state of the run.
 pub(crate) const LONGER_WARMUP: &str = "raise traffic.warmup_ms";
 
@@ -127,7 +130,15 @@ impl Draft {
 
     /// Returns `span` unchanged. If it is shorter than the requested `duration_ms`, reports that under `key`.
     pub(crate) fn report_if_shortened(&self, key: &Key, duration_ms: u64, span: Span) -> Span {
-        self.report_adjustment(key, duration_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
+        let applied_ms = (span.until_us - span.from_us) / 1_000;
+        if applied_ms != duration_ms {
+            // However long the period is, a random start may be near its end.
+            let can_be_fitted = self.steady.is_none()
+                && !self.fits_faults()
+                && Series::all(&self.scenario).iter().any(|series| series.lasts_by(key));
+            let remedy = if can_be_fitted { FIT_FAULTS } else { LONGER_CHAOS };
+            self.report_adjustment(key, duration_ms, applied_ms, remedy);
+        }
         span
     }
 

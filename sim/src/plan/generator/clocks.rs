@@ -1,6 +1,6 @@
 //! Generates the nodes of a plan with their clocks, and the clock faults.
 //!
-//! Every clock error is taken from the node's `Allowance`, which reduces it if the protection's tolerance
+//! Every clock error is taken from the node's `Allowance`, which reduces it if the scenario's tolerance
 //! requires that.
 
 mod allowance;

@@ -9,7 +9,7 @@
 mod commit;
 
 use super::Draft;
-use super::adjust::LONGER_CHAOS;
+use super::adjust::{FIT_FAULTS, LONGER_CHAOS};
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::keys;
 use crate::plan::{Death, Dice, FaultKind, Phase, When};
@@ -124,7 +124,7 @@ impl Draft {
                 // certain to fit.
                 let settle_us = self.end_us - self.chaos_us;
                 let limit_us = (self.chaos_us / FAULT_PERIOD_DIVISOR).min(settle_us / SETTLE_TIME_DIVISOR);
-                (limit_us, "set time.fit_faults=1")
+                (limit_us, FIT_FAULTS)
             }
         };
         let requested_us = self.roll(&keys::CRASHES.down_us, dice);

@@ -8,7 +8,7 @@ use crate::plan::{Key, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::{NonZeroU32, NonZeroUsize};
 
-/// Samples the model; `None` if every key has its default.
+/// Samples the model; `None` for the plain disk that a plan without one has, whose blocks are the smallest.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
     // Each key has its own random stream (`dice`), named after its path.
     let sample_key = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
@@ -46,7 +46,7 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         second_error_per_mille: sample_key(&DISKS.second_errors_per_mille),
         second_error_at_note: sample_key(&DISKS.second_errors_per_mille) > 0,
         block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
-            .filter(|bytes| i64::from(bytes.get()) != keys.block_bytes.default),
+            .filter(|bytes| i64::from(bytes.get()) != *keys.block_bytes.range.start()),
         stalls: draft.scenario.stalls.clone(),
     };
     if is_default(&model) { None } else { Some(model) }

@@ -1,7 +1,7 @@
 //! Generates the topology, and picks links and nodes from it for the other generators.
 //!
-//! Neighbours on a ring are always linked. A *hub* is also linked to each of its *spokes*, and *chords* join
-//! random pairs of nodes.
+//! A *hub* is linked to each of its *spokes*, and *chords* join random pairs of nodes. Any other node is linked to
+//! its *neighbours*, the nodes with adjacent numbers.
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
@@ -26,10 +26,20 @@ impl Draft {
     pub(crate) fn draw_links(&mut self) {
         self.hubs = if self.scenario.flows.is_empty() { self.sample_hubs() } else { self.deal_hubs() };
         let node_count = self.scenario.nodes as u16;
-        let ring = (0..node_count).map(|id| sorted_ends(NodeId(id), NodeId((id + 1) % node_count)));
-        let mut pairs: SortedSet<_> = ring.collect();
+        let mut pairs = SortedSet::new();
         for hub in &self.hubs {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
+        }
+        let linked: SortedSet<NodeId> = pairs.iter().flat_map(|&(a, b)| [a, b]).collect();
+        let key = &keys::LINKS.neighbours;
+        let neighbours: u16 = self.roll(key, &mut self.dice(key.path, 0));
+        for id in 0..node_count {
+            let ends_at = |distance: u16| sorted_ends(NodeId(id), NodeId((id + distance) % node_count));
+            pairs.extend((1..=neighbours.min(node_count - 1)).map(ends_at));
+            let (a, b) = ends_at(1);
+            if !linked.contains(&a) || !linked.contains(&b) {
+                pairs.insert((a, b));
+            }
         }
         let mut dice = self.dice("chords", 0);
         // The counts of chords and hubs scale if `--set nodes` changes the scenario's number of nodes.

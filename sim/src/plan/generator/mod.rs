@@ -9,7 +9,7 @@
 //! and the plan calls it `quiesce_us`.
 //!
 //! The same scenario and seed give the same plan in any process. Everything that a plan refers to exists,
-//! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. If a setting
+//! every fault ends by `quiesce_us`, and no two clocks differ by more than a tolerance that it sets. If a setting
 //! cannot be applied as the scenario requests, the plan records the adjustment.
 
 pub(crate) mod adjust;

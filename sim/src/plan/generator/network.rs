@@ -53,10 +53,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
             let span = sample_period(draft, count_key, &mut dice);
             let one_way = sample_one_way(draft, &mut dice);
             let fault = build(draft, &mut dice);
-            // With steady traffic, the run reports the delay that frames really got.
-            if let LinkFault::Delay { us } = fault
-                && draft.steady.is_none()
-            {
+            if let LinkFault::Delay { us } = fault {
                 let applied_us = us.min(span.until_us - span.from_us);
                 draft.report_adjustment(&NETWORK.delay_us, us, applied_us, DELAY_ENDS_WITH_PERIOD);
             }

@@ -1,7 +1,12 @@
 //! The keys for the length of a run, its machines and links, and its steady traffic.
 
 use super::properties::{NO_CASE_FOLDING, NO_DISK_ERRORS, prelude::*};
+use crate::plan::MAX_NODES;
 use crate::plan::disk_model::Eviction;
+use std::ops::RangeInclusive;
+
+/// The processor time of one step. A microcontroller can need seconds for a signature.
+const WORK_NS: RangeInclusive<i64> = 0..=10_000_000_000;
 
 /// The values of an `arrivals` key.
 pub(in crate::plan) const ARRIVALS: &[&str] = &["constant", "poisson"];
@@ -24,7 +29,7 @@ declare! {
     /// CPU and disk performance of each node.
     MACHINES MachineKeys machines {
         /// Processor cores of a node.
-        cores = 2, 1..=64;
+        cores = 2, 1..=255;
         /// Time to create, open, rename, remove, list or lock, in microseconds.
         metadata_us = 15, 1..=1_000_000;
         /// Time to read or write each 4 KiB block, in microseconds.
@@ -40,25 +45,25 @@ declare! {
         /// Share of seeds with case-insensitive file systems, per 1,000.
         disk_ignores_case_per_mille = 0, PER_MILLE, exec: Never(NO_CASE_FOLDING);
         /// Time to make a signature, in nanoseconds.
-        signature_ns = 20_000, COUNT;
+        signature_ns = 20_000, WORK_NS;
         /// Time to verify a signature, in nanoseconds.
-        verification_ns = 53_000, COUNT;
+        verification_ns = 53_000, WORK_NS;
         /// Time to hash 1,024 bytes, in nanoseconds.
-        hash_kib_ns = 2_500, COUNT;
+        hash_kib_ns = 2_500, 0..=100_000_000;
         /// Time to encode or decode 1,024 bytes, in nanoseconds.
-        code_kib_ns = 600, COUNT;
+        code_kib_ns = 600, 0..=100_000_000;
         /// Time that the application takes to handle a message, in nanoseconds.
-        handler_ns = 20_000, 0..=1_000_000_000;
+        handler_ns = 20_000, WORK_NS;
         /// Processor time of one admission apart from cryptography and decoding, in nanoseconds.
-        admission_ns = 0, 0..=1_000_000_000;
+        admission_ns = 0, WORK_NS;
         /// Processor time of a disk operation other than a flush, in nanoseconds. It occupies a core, which can delay tasks, but the operation itself takes no longer.
         file_cpu_ns = 0, 0..=1_000_000_000;
         /// Processor time of a flush, in nanoseconds. If it is above 0 and all cores are busy, the task that waits for the flush resumes up to 0.5 ms later.
         flush_cpu_ns = 0, 0..=1_000_000_000;
         /// Additional cores that only do the processor work of disk operations. Use them to model a node whose runtime has fewer threads than the machine has cores.
-        spare_cores = 0, 0..=64;
+        spare_cores = 0, 0..=255;
         /// The unit in which a disk allocates space to a file, in bytes.
-        block_bytes = 512, 512..=16_777_216;
+        block_bytes = 4_096, 512..=16_777_216;
         /// Number of disk operations other than flushes that a node serves at once; 0 is unlimited.
         queue_depth = 0, 0..=1_024;
         /// Number of record files that a store writes or reads at once. A larger batch takes several rounds of flushes.
@@ -105,14 +110,17 @@ declare! {
 }
 
 declare! {
-    /// Network topology and link properties. Neighbours on a ring are always linked.
+    /// Network topology and link properties.
     LINKS LinkKeys links {
         /// Number of hubs, the nodes that get most of the traffic and faults.
-        hubs = 4, COUNT, topology: NoRing;
-        /// Nodes linked to each hub. With traffic.flows, the default divides all other nodes among the hubs.
-        spokes = 5, 1..=1_000, needs: &[hubs], topology: NoRing;
+        hubs = 4, COUNT, topology: NoRing, varying_default: Some("4, or the receivers of a script");
+        /// Nodes linked to each hub.
+        spokes = 5, 1..=MAX_NODES as i64 - 1, needs: &[hubs], topology: NoRing,
+            varying_default: Some("5, or with flows an equal share of all");
+        /// Each node is also linked to this many on either side, in a circle by number. A node without a hub or a spoke always has one on either side.
+        neighbours = 0, 0..=16, topology: NoRing;
         /// Random pairs of nodes to link. A pair that is already linked adds nothing.
-        chords = 8, COUNT, topology: NoRing;
+        chords = 0, COUNT, topology: NoRing;
         /// Minimum one-way latency of a link, in microseconds.
         latency_us = 1_000, WAIT_US;
         /// Maximum random extra latency of a frame, in microseconds.
@@ -120,9 +128,9 @@ declare! {
         /// Bandwidth of each direction in bytes a second; 0 is unlimited.
         bandwidth_bytes_per_s = 0, SIZE, example: Some("100000");
         /// Number of channels per connection.
-        channels = 2, 1..=4;
+        channels = 4, 1..=4;
         /// Share of links whose channels deliver in order, per 1,000.
-        ordered_per_mille = 500, PER_MILLE
+        ordered_per_mille = 1_000, PER_MILLE
             => "unordered-channels" x 3 "Channels that deliver in any order.";
         /// Share of frames lost throughout the run, per 1,000.
         loss_per_mille = 0, PER_MILLE => "steady-loss" x 3 "Frame loss throughout the run.";
@@ -152,11 +160,11 @@ declare! {
         /// When the traffic starts, in milliseconds. Nodes need some time to boot.
         start_ms = 1_000, TIME_MS;
         /// How long the traffic runs before it is measured, in milliseconds.
-        warmup_ms = 0, TIME_MS;
+        warmup_ms = 0, TIME_MS, varying_default: Some("0, or what a log needs");
         /// How long the traffic is measured after the warm-up, in milliseconds.
         duration_ms = 10_000, 1..=2_592_000_000;
         /// Bytes of data in each message.
-        bytes = 128, 1..=60_000;
+        bytes = 128, MESSAGE_BYTES;
         /// A file of recorded arrivals, which replaces the rate and the duration. A path in a scenario file is relative to that file.
         log = 0, SIZE, notation: Text, example: Some("FILE");
         /// The columns of the log that hold the time, sender, size, class and count, such as `time=received,sender=user.id`. A number is a position, from 1. Usual names need not be given. `size=` reads no size.

@@ -96,7 +96,8 @@ declare! {
             ],
             no_swarm: DETAIL, exec: Never(NO_DISK_ERRORS);
         /// Duration of a disk fault, in milliseconds.
-        lasts_ms = 200, TIME_MS, needs: &[slow], no_swarm: DETAIL;
+        lasts_ms = 200, TIME_MS, needs: &[slow], no_swarm: DETAIL,
+            varying_default: Some("200, in which an error fails only a few operations");
     }
 }
 
@@ -108,7 +109,8 @@ declare! {
             aim: Link, lasts: &[Ms(lasts_ms)];
         /// Share of partitions, losses and delays that affect only one direction, per 1,000.
         one_way_per_mille = 300, PER_MILLE,
-            needs: &[partitions, losses, duplicates, delays, narrow], no_swarm: DETAIL;
+            needs: &[partitions, losses, duplicates, delays, narrow], no_swarm: DETAIL,
+            varying_default: Some("300, or 0 with traffic");
         /// Periods in which frames are lost.
         losses = 0, COUNT => "losses" x 3 "Periods in which a link loses frames.",
             aim: Link, lasts: &[Ms(lasts_ms)];
@@ -133,12 +135,13 @@ declare! {
         stalled_channels = 0, COUNT => "stalled-channels" x 3 "Channels that deliver nothing for a while.",
             aim: Link, lasts: &[Ms(lasts_ms)], topology: Hubs;
         /// Duration of a network fault, in milliseconds. When a delay period ends, the frames that it was delaying catch up, even if network.delay_us has not passed.
-        lasts_ms = 200, TIME_MS, needs: &[partitions], no_swarm: DETAIL;
+        lasts_ms = 200, TIME_MS, needs: &[partitions], no_swarm: DETAIL,
+            varying_default: Some("200, or with traffic what a delay needs");
     }
 }
 
 declare! {
-    /// Clocks. If the protection has a key `clock_tolerance_ms`, faults are reduced so that any two clocks stay within it.
+    /// Clock errors.
     CLOCKS ClockKeys clocks {
         /// Share of nodes whose clocks are skewed from the start, per 1,000.
         skewed_per_mille = 0, PER_MILLE, needs: &[offset_ms, drift_ppm], no_swarm: DETAIL;

@@ -12,7 +12,7 @@ declare! {
         copies = 1, 1..=1_000;
         /// Delay before a node resends a message, in milliseconds.
         again_ms = 2_000, 1..=604_800_000;
-        /// Maximum difference between any two clocks, in milliseconds.
+        /// If set, random clock faults are reduced so that any two clocks stay within this many milliseconds.
         clock_tolerance_ms = 1_000, TOLERANCE_MS;
         /// Maximum number of boots in which a node runs a legacy release, whose counter restarts at each boot.
         earlier_lives = 0, 0..=10;

@@ -18,18 +18,20 @@ declare! {
     /// Messages and replays.
     LOAD LoadKeys load {
         /// Total number of bursts. Each goes from one node to a linked node.
-        bursts = 20, COUNT, aim: Burst, lasts: &[Messages(messages, every_us)], sends: true;
+        bursts = 20, COUNT, aim: Burst, lasts: &[Messages(messages, every_us)], sends: true,
+            varying_default: Some("20, or 0 with flows or scripted sends");
         /// Number of messages in a burst.
         messages = 50, 1..=1_000_000, needs: &[bursts, after_quiesce_bursts];
         /// Interval between the messages of a burst, in microseconds.
         every_us = 1_000, TIME_US, needs: &[bursts, after_quiesce_bursts];
         /// Payload size of a message, in bytes.
-        bytes = 128, 1..=60_000, needs: &[bursts, after_quiesce_bursts];
+        bytes = 128, MESSAGE_BYTES, needs: &[bursts, after_quiesce_bursts];
         /// Number of bursts after all faults have ended.
-        after_quiesce_bursts = 4, COUNT, sends: true;
+        after_quiesce_bursts = 4, COUNT, sends: true,
+            varying_default: Some("4, or 0 with flows or scripted sends");
         /// Recorded packets that an attacker replays.
         replays = 20, COUNT => "replays" x 3,
-            aim: Attack;
+            aim: Attack, varying_default: Some("20, or 0 with flows or scripted sends");
         /// Delay between a packet and its replay, in milliseconds; 0 picks any time.
         replay_after_ms = 0, TIME_MS, needs: &[replays];
         /// Replays per 1,000 in which the attacker alters unsigned parts of the packet. With an `[attacks]` section, at least as many altered copies arrive just before or after their originals.
@@ -90,7 +92,7 @@ declare! {
         /// Messages that their sender sends again although they were accepted, if the program declares retries. If the request file of an HTTP service sets `acknowledged`, this many acknowledgements are lost, which causes the retries.
         retries = 4, COUNT;
         /// In every Nth seed, one sender's packet numbers jump from one power of two to the next, to expose truncation and overflow; 0 disables this. The program must declare `number_bits`. The period with faults is extended to fit these packets.
-        number_gaps_every = 4, COUNT;
+        number_gaps_every = 4, COUNT, varying_default: Some("4, or 0 with flows or scripted sends");
     }
 }
 
@@ -99,7 +101,7 @@ declare! {
     EXEC ExecKeys exec {
         /// Number of each sender's latest accepted packets that are replayed to a node when it restarts from a crash at a planned time, such as those of crashes.at_time. They are also replayed when the faults end. For other crashes, see crashes.recent_replays.
         recent_replays = 4, 0..=1_000;
-        /// Largest difference between two clocks that the program must tolerate, in milliseconds.
+        /// If set, random clock faults are reduced so that any two clocks stay within this many milliseconds.
         clock_tolerance_ms = 5_000, TOLERANCE_MS;
         /// A number that the program receives in its `open` request, such as a window size for `groundhog size` to vary.
         parameter = 0, 0..=(1 << 53) - 1;

@@ -10,7 +10,9 @@ pub(in crate::plan) mod prelude {
     pub(crate) use super::Topology::*;
     pub(crate) use super::{DETAIL, declare};
     pub(crate) use crate::plan::Notation::*;
-    pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, TIME_MS, TIME_US, WAIT_US};
+    pub(crate) use crate::plan::scenario::{
+        COUNT, MESSAGE_BYTES, PER_MILLE, SIZE, TIME_MS, TIME_US, WAIT_US,
+    };
 }
 
 /// The usual reason for having no swarm kind.

@@ -91,6 +91,13 @@ impl Script {
         self.entries.iter().any(|entry| entry.kind.is_send() || matches!(entry.kind.role, Role::Episode(_)))
     }
 
+    /// The size of the largest honest message that it can send.
+    #[cfg(feature = "streams")]
+    pub(crate) fn largest_message_bytes(&self) -> u64 {
+        let sends = self.entries.iter().filter(|entry| entry.kind.is_send());
+        sends.map(|send| send.highest("bytes")).max().unwrap_or(0)
+    }
+
     /// Whether an entry depends on a key of the scenario, which is therefore not unused.
     pub(crate) fn uses(&self, key: &Key) -> bool {
         self.entries.iter().flat_map(|entry| &entry.kind.uses).any(|used| used.path == key.path)
@@ -121,8 +128,7 @@ impl Script {
     /// replace the random load, unless `keeps_load` is true.
     pub fn add_to(&self, scenario: &mut Scenario, keeps_load: bool) {
         scenario.script.clone_from(self);
-        let implied = self.entries.iter().flat_map(|entry| &entry.kind.implies);
-        for (key, value) in implied.chain(&scenario.protection.script_defaults()) {
+        for (key, value) in self.entries.iter().flat_map(|entry| &entry.kind.implies) {
             scenario.draws.entry(key.path).or_insert(Draw::Fixed(*value));
         }
         if !keeps_load && self.has_sends() {

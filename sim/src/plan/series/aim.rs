@@ -26,7 +26,7 @@ pub(crate) struct Steady {
     pub senders: Vec<NodeId>,
     /// The relay of each sender that has one.
     pub relays: SortedMap<NodeId, NodeId>,
-    /// The lane that the traffic uses, which selects its channel.
+    /// The lane that the first sender uses, which selects its channel.
     pub lane: u8,
     /// When the traffic starts, with its warm-up.
     pub start_us: u64,

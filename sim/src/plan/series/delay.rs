@@ -7,14 +7,13 @@ use crate::plan::keys::{LINKS, NETWORK, TIME};
 use crate::plan::traffic::FlowKeys;
 use crate::plan::{Key, Notation, Scenario, traffic};
 
-/// The time that is added to each period of delay. Nothing is added unless the scenario gives the delay but
-/// not its period, and lets the run be lengthened for its faults.
+/// The time that is added to each period of delay. Nothing is added unless the scenario omits the
+/// period, and lets the run be lengthened for its faults.
 pub(crate) fn added_period_ms(scenario: &Scenario) -> u64 {
-    let is_set = |key: &Key| scenario.draws.contains_key(key.path);
     let highest = |key: &Key| scenario.distribution(key).bounds().1.unsigned_abs();
     let has_traffic = traffic::is_used(scenario);
     let may_lengthen = has_traffic || highest(&TIME.fit_faults) > 0;
-    if !may_lengthen || !is_set(&NETWORK.delay_us) || is_set(&NETWORK.lasts_ms) {
+    if !may_lengthen || scenario.draws.contains_key(NETWORK.lasts_ms.path) {
         return 0;
     }
     // A frame gets the whole delay if it is sent this long before the period ends.

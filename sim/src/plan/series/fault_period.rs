@@ -43,8 +43,10 @@ pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> b
             || (series.is_absence() && is_given(MAIL.away_ms.path))
     });
     let supports_fitting = super::find_key(scenario, TIME.fit_faults.path).is_some();
-    if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
-        scenario.draws.entry(TIME.fit_faults.path).or_insert(Draw::Fixed(1));
+    let is_decided = scenario.draws.contains_key(TIME.fit_faults.path) || is_given(TIME.chaos_ms.path);
+    if has_duration && supports_fitting && !is_decided && !traffic::is_used(scenario) {
+        scenario.draws.insert(TIME.fit_faults.path, Draw::Fixed(1));
+        scenario.is_fitting_implied = true;
     }
 }
 
@@ -115,15 +117,17 @@ impl Draft {
 
     fn lengthen_fault_period(&mut self, added_us: u64) {
         let lengthened_us = self.chaos_us + added_us;
-        // The same number of faults and bursts is spread over more time, unless there is only one.
+        // The same number of faults and bursts is spread over more time, unless there is only one. A user who
+        // sets the key has asked for that.
         let mut counts = Series::all(&self.scenario);
         counts.retain(|series| series.period_ms().is_none());
         let occurrences: u64 = counts.iter().map(Series::max_count).sum();
-        let effect = Effect::lighter_if(occurrences > 1);
+        let effect = Effect::lighter_if(occurrences > 1 && self.scenario.is_fitting_implied);
         let explanation = match effect {
             Effect::Harmless => "the run was lengthened to fit its faults",
             Effect::Lighter => {
-                "the run was lengthened to fit its faults, which spreads them out; set their period_ms to keep their rate"
+                "the run was lengthened to fit its faults, which spreads them out; set their period_ms to keep their rate, or \
+                 time.fit_faults=1 to accept that"
             }
         };
         self.report_effect(

@@ -2,6 +2,7 @@
 
 use super::Series;
 use super::keys::SeriesKeys;
+use crate::plan::keys::CLOCKS;
 use crate::plan::keys::properties::Subject;
 use crate::plan::{Draft, Key};
 
@@ -34,10 +35,10 @@ impl Draft {
         };
         if let Some(target_key) = keys.target {
             // Clock skew uses the target, although it has no count and so is not a series.
-            report_if_unused(
-                target_key,
-                section_series.iter().any(uses_target) || keys.section.name == "clocks",
-            );
+            let is_on = |share: &Key| self.scenario.distribution(share).bounds().1 > 0;
+            let has_skew = keys.section.name == "clocks"
+                && (is_on(&CLOCKS.skewed_per_mille) || is_on(&CLOCKS.wrong_at_boot_per_mille));
+            report_if_unused(target_key, has_skew || section_series.iter().any(uses_target));
         }
         if let Some(arrivals_key) = keys.arrivals {
             report_if_unused(arrivals_key, section_series.iter().any(Series::is_placed));

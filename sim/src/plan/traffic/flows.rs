@@ -7,7 +7,7 @@ use super::log::sender_nodes;
 use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::RING;
 use crate::plan::script::NodeName;
-use crate::plan::{Draft, Draw, Key, Notation, Scenario};
+use crate::plan::{Draft, Draw, Key, NodeRole, Notation, Scenario};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
@@ -45,24 +45,22 @@ impl Flow {
     pub fn check(&self, scenario: &Scenario) -> Result<(), String> {
         let has_ring = scenario.distribution(&RING.successors).bounds().1 > 0;
         let hub_counts = if has_ring { [0; 2] } else { hub_bounds(scenario) };
-        for name in self.from.iter().chain(&self.to) {
-            for hubs in hub_counts {
+        for hubs in hub_counts {
+            for name in self.from.iter().chain(&self.to) {
                 name.check_exists(scenario.nodes as usize, hubs as usize)?;
             }
-        }
-        // The hubs are the first nodes.
-        let only_node = |names: &[NodeName]| match names {
-            [NodeName::Id(id) | NodeName::Hub(id)] => Some(*id),
-            [NodeName::Hubs] if hub_counts[0] == 1 => Some(0),
-            [NodeName::Spokes] if most_nodes(names, scenario) == 1 => Some(hub_counts[0] as u16),
-            _ => None,
-        };
-        match only_node(&self.from) {
-            Some(node) if only_node(&self.to) == Some(node) => {
-                Err(format!("node {node} cannot send to itself"))
+            let roles = roles_with_fewest_spokes(scenario, hubs as usize);
+            let [receiver] = NodeName::select(&self.to, &roles)[..] else { continue };
+            // A group such as `all` may include the receiver, because its other members send.
+            let names_receiver = |name: &NodeName| {
+                matches!(name, NodeName::Id(_) | NodeName::Hub(_))
+                    && name.includes(receiver, roles[receiver.index()])
+            };
+            if self.from.iter().any(names_receiver) || NodeName::select(&self.from, &roles) == [receiver] {
+                return Err(format!("node {} cannot send to itself", receiver.0));
             }
-            _ => Ok(()),
         }
+        Ok(())
     }
 
     /// Each sender with its receivers: those that it has a link with, or else a random one.
@@ -93,6 +91,17 @@ impl Flow {
 fn hub_bounds(scenario: &Scenario) -> [u64; 2] {
     let bounds = <[i64; 2]>::from(scenario.distribution(&LINKS.hubs).bounds());
     bounds.map(|hubs| scenario.for_nodes(hubs.unsigned_abs()).min(scenario.nodes.into()))
+}
+
+/// The role of each node. The hubs are the first nodes, and their spokes follow.
+fn roles_with_fewest_spokes(scenario: &Scenario, hubs: usize) -> Vec<Option<NodeRole>> {
+    let nodes = scenario.nodes as usize;
+    let spokes_per_hub = scenario.get(LINKS.spokes.path).map_or(nodes, |draw| draw.bounds().0 as usize);
+    let role = |id: usize| match id.checked_sub(hubs) {
+        None => Some(NodeRole::Hub(id as u16)),
+        Some(spoke) => (spoke < hubs * spokes_per_hub).then_some(NodeRole::Spoke),
+    };
+    (0..nodes).map(role).collect()
 }
 
 /// The most nodes that these names stand for in any seed.

@@ -176,7 +176,7 @@ impl Traffic {
                 at_us: self.start_us,
                 count: count as u32,
                 every_us: played_us / count,
-                bytes: largest.map_or_else(|| draft.roll(&TRAFFIC.bytes, &mut dice), u32::from),
+                bytes: largest.unwrap_or_else(|| draft.roll(&TRAFFIC.bytes, &mut dice)),
                 class,
                 schedule: Schedule { arrivals: Arrivals::Log, salt: flow.id, ..schedule },
             });
@@ -191,6 +191,15 @@ impl Traffic {
         // Every flow sees only the links of the topology, and not those that another flow needs.
         for (index, keys) in FlowKeys::all(&scenario).into_iter().enumerate() {
             let by_sender = scenario.flows[index].routes(index, draft);
+            if by_sender.is_empty() {
+                let path = format!("senders of {}.{index}", TRAFFIC.flows.path);
+                draft.report_change(
+                    &path,
+                    1,
+                    0,
+                    "its only sender is its only receiver; change `from` or `to`",
+                );
+            }
             let mut routes = Vec::new();
             for (from, receivers) in &by_sender {
                 let count = receivers.len() as u64;

@@ -51,7 +51,7 @@ pub struct Row {
     /// The low bits of [`Self::sender_number`].
     pub sender: u16,
     sender_high: u16,
-    pub bytes: Option<u16>,
+    pub bytes: Option<u32>,
     pub class: Option<Class>,
 }
 
@@ -83,7 +83,7 @@ pub struct Log {
 
 struct FlowMessage {
     at_us: u64,
-    bytes: Option<u16>,
+    bytes: Option<u32>,
     account: u16,
 }
 
@@ -108,7 +108,7 @@ impl Log {
         scenario: &Scenario,
         seed: u64,
         senders: u64,
-        mut default_bytes: impl FnMut() -> u16,
+        mut default_bytes: impl FnMut() -> u32,
     ) -> Vec<(u64, Option<Class>, LoggedFlow)> {
         let scale = scale_of(scenario);
         let mut by_flow = MessagesByFlow::new();

@@ -21,7 +21,7 @@ pub struct LoggedFlow {
     pub(crate) times_us: Vec<u64>,
     /// The size of each message, or empty. The action's `bytes` is the upper limit, so that it can be shrunk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) bytes: Vec<u16>,
+    pub(crate) bytes: Vec<u32>,
     /// The number of the node's account that signs each message, or empty if its own signs all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) accounts: Vec<u16>,

@@ -54,6 +54,14 @@ pub(crate) fn used_lease(
     Some((send.act.common().to?, used.try_into().ok()?))
 }
 
+/// The size of the largest message that a scenario's steady traffic can have.
+#[cfg(feature = "streams")]
+pub(crate) fn largest_message_bytes(scenario: &crate::plan::Scenario) -> u64 {
+    let of_flows = FlowKeys::all(scenario).into_iter().map(|flow| flow.highest(&TRAFFIC.bytes));
+    let of_log = scenario.log.iter().flat_map(|log| &log.rows).filter_map(|row| row.bytes.map(u64::from));
+    of_flows.chain(of_log).max().unwrap_or(0)
+}
+
 /// The node that receives a plan's steady traffic, if there is any and its send actions have the field `to`.
 pub fn receiver(plan: &Plan) -> Option<NodeId> {
     let send = plan.actions.iter().find(|action| schedule_of(action).is_some())?;

@@ -33,7 +33,7 @@ crate::section! {
         rejected_per_mille = 0, 0..=1_000;
         /// Share of rejecting handlers that panic instead, per 1,000.
         panics_per_mille = 0, 0..=1_000;
-        /// Maximum difference between any two clocks, in milliseconds.
+        /// If set, random clock faults are reduced so that any two clocks stay within this many milliseconds.
         clock_tolerance_ms = 1_000, TOLERANCE_MS;
 
         // A plan omits the keys from here on if they have their defaults.

@@ -29,7 +29,7 @@ pub struct Config {
     pub delegation_lifetime_ms: u64,
     /// Lifetime of a transaction, in milliseconds.
     pub transaction_lifetime_ms: u64,
-    /// Maximum difference between any two clocks, in milliseconds.
+    /// The shrinker keeps any two clocks within this many milliseconds if they were. The engine's tolerance is fixed.
     pub clock_tolerance_ms: u64,
     /// How long spent streams and mail are kept, in milliseconds. The plans of releases up to 0.1.14 keep none.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -1,6 +1,6 @@
-//! Keeps the clock errors of a plan within the protection's tolerance.
+//! Keeps the clock errors of a plan within the scenario's tolerance.
 //!
-//! A protection may declare a *tolerance*: the largest difference between two clocks that it supports. Each
+//! A scenario may set a *tolerance*: the largest difference between two clocks that it wants to test. Each
 //! node then has an *allowance* of half the tolerance. Every clock error uses up part of it. An error that
 //! exceeds the rest is reduced, and the reduction is reported to the user.
 
@@ -14,9 +14,6 @@ pub(super) const MARGIN_MS: i64 = 5;
 /// A rate error of 1 ppm adds up to 1 ms in this many microseconds.
 const US_PER_MS_AT_1_PPM: u64 = 1_000_000_000;
 
-/// The configuration field in which a protection declares its tolerance.
-const TOLERANCE_FIELD: &str = "clock_tolerance_ms";
-
 /// The clock error that each node may still be given.
 pub(super) struct Allowance {
     /// Indexed by node.
@@ -27,15 +24,19 @@ pub(super) struct Allowance {
 
 impl Allowance {
     pub(super) fn new(draft: &Draft) -> Self {
-        let tolerance_ms = draft.config.common().clock_tolerance_ms.map(u64::cast_signed);
-        let per_node_ms = tolerance_ms.map_or(i64::MAX, |tolerance_ms| (tolerance_ms / 2 - MARGIN_MS).max(0));
-        // Find the full path of the tolerance's scenario key, to name it in the remedy.
-        let mut paths = draft.scenario.protection.vocabulary().keys().map(|key| key.path);
-        let key = paths.find(|path| path.ends_with(TOLERANCE_FIELD)).unwrap_or(TOLERANCE_FIELD);
-        let extra_nodes = draft.more.len();
+        let node_count = draft.scenario.nodes as usize + draft.more.len();
+        let mut keys = draft.scenario.protection.vocabulary().keys();
+        let key = keys.find(|key| key.is_clock_tolerance() && draft.scenario.draws.contains_key(key.path));
+        let Some((key, tolerance_ms)) = key.zip(draft.config.common().clock_tolerance_ms) else {
+            return Self { left_ms: vec![i64::MAX; node_count], remedy: String::new() };
+        };
+        let per_node_ms = (tolerance_ms.cast_signed() / 2 - MARGIN_MS).max(0);
         Self {
-            left_ms: vec![per_node_ms; draft.scenario.nodes as usize + extra_nodes],
-            remedy: format!("raise {key} above twice the sum of a node's clock errors"),
+            left_ms: vec![per_node_ms; node_count],
+            remedy: format!(
+                "raise {} above twice the sum of a node's clock errors, or leave it out",
+                key.path
+            ),
         }
     }
 

@@ -82,7 +82,8 @@ declare! {
         flood_waves = 1, 1..=100,
             aim: Attack, lasts: &[Messages(flood_keys, flood_every_us)], needs: &[parties], no_swarm: DETAIL;
         /// Interval between flood waves, in milliseconds.
-        flood_wave_ms = 5_000, TIME_MS, needs: &[parties], also_needs: &[flood_waves], no_swarm: DETAIL;
+        flood_wave_ms = 5_000, TIME_MS, needs: &[parties], also_needs: &[flood_waves], no_swarm: DETAIL,
+            varying_default: Some("5000, or with traffic an even spacing");
         /// Share of attacker nodes that send through an honest neighbour of their victim, per 1,000.
         flood_relayed_per_mille = 0, PER_MILLE, needs: &[parties], no_swarm: DETAIL;
         /// Share of flood accounts that send a second transaction through an honest neighbour of their victim, per 1,000.
@@ -125,11 +126,13 @@ declare! {
     /// Mail that carriers hold for offline nodes.
     MAIL MailKeys mail {
         /// How long a carrier keeps mail, in milliseconds; with 0 no mail is held.
-        lifetime_ms = 0, TIME_MS, example: Some("7d"), no_swarm: DETAIL;
+        lifetime_ms = 0, TIME_MS, example: Some("7d"), no_swarm: DETAIL,
+            varying_default: Some("0, or 7d with scripted mail");
         /// Maximum total size of the mail at one carrier, in bytes.
         carrier_bytes = 1_048_576, 1..=1_099_511_627_776, needs: &[lifetime_ms], no_swarm: DETAIL;
         /// How often a node fetches its mail, in milliseconds.
-        drain_every_ms = 60_000, 1..=604_800_000, needs: &[lifetime_ms], no_swarm: DETAIL;
+        drain_every_ms = 60_000, 1..=604_800_000, needs: &[lifetime_ms], no_swarm: DETAIL,
+            varying_default: Some("60000, or 1000 with scripted mail");
         /// How long an application waits before it takes mail, in microseconds.
         take_after_us = 20_000, TIME_US, needs: &[lifetime_ms], no_swarm: DETAIL;
         /// Share of the admissions, dispatches and takes of mail that the application cancels until the faults end, per 1,000.

@@ -16,7 +16,7 @@ declare! {
         delegation_lifetime_ms = 2_592_000_000, 1..=31_536_000_000;
         /// Lifetime of a transaction in milliseconds.
         transaction_lifetime_ms = 600_000, 1..=6_000_000;
-        /// Maximum difference between any two clocks, in milliseconds.
+        /// If set, random clock faults are reduced so that any two clocks stay within this many milliseconds.
         clock_tolerance_ms = 3_000, crate::plan::generator::clocks::TOLERANCE_MS;
         /// Messages of each class that an origin may send per second; 0 for no quota at all.
         quota_messages_per_s = 8, COUNT;
@@ -43,7 +43,8 @@ declare! {
         /// Sequence numbers that a sender reserves with one write, and that one crash may skip.
         lease_length = 64, 1..=1_000_000;
         /// Mails that a node keeps in custody until its application takes them. One stream has at most 64 of them.
-        custody_entries = 64, 1..=4_096, needs: &[&super::MAIL.lifetime_ms];
+        custody_entries = 64, 1..=4_096, needs: &[&super::MAIL.lifetime_ms],
+            varying_default: Some("64, and no more mail in an absence");
         /// How long a node keeps a spent stream or mail unless it needs the room, in milliseconds. A clock that is ahead for less than this causes no later refusals.
         retention_ms = 3_600_000, 0..=86_400_000;
         /// Nodes that run without a store, and therefore refuse to send or admit anything.
@@ -57,7 +58,8 @@ declare! {
     /// Bursts of messages.
     LOAD LoadKeys load {
         /// Total number of bursts.
-        bursts = 60, COUNT, aim: Burst, lasts: &[Messages(messages, every_us)], sends: true;
+        bursts = 60, COUNT, aim: Burst, lasts: &[Messages(messages, every_us)], sends: true,
+            varying_default: Some("60, or 0 with flows or scripted sends");
         /// Share of bursts between a hub and its spokes, per 1,000. The rest are between other linked nodes.
         hub_per_mille = 800, PER_MILLE, needs: &[bursts, after_quiesce_bursts], topology: Hubs;
         /// Share of bursts that go through a relay, per 1,000.
@@ -91,7 +93,8 @@ declare! {
         cancel_after_us = 300, TIME_US,
             needs: &[bursts], also_needs: &[cancel_reserve_every, cancel_admit_every];
         /// Bursts after all faults have ended. Each has at most 4 messages, sent once and at most 1 ms apart.
-        after_quiesce_bursts = 8, COUNT, sends: true;
+        after_quiesce_bursts = 8, COUNT, sends: true,
+            varying_default: Some("8, or 0 with flows or scripted sends");
         /// Time after which each sender changes its delegated key, in milliseconds; 0 for never.
         rotate_every_ms = 0, TIME_MS, needs: &[bursts];
     }
@@ -145,7 +148,7 @@ declare! {
         /// Delegations that a receiver keeps for one connection.
         references_received = 128, 1..=65_536, needs: &[references_sent];
         /// Chunk size for long messages, in bytes: at least 1,024, or 0 to disable chunking.
-        chunk_bytes = 0, 0..=62_464;
+        chunk_bytes = 0, 0..=62_464, varying_default: Some("0, or 62464 if a message exceeds a frame");
         /// Messages of one peer that may wait for missing chunks.
         pending_messages = 512, 1..=65_536, needs: &[chunk_bytes];
         /// Maximum memory for all incomplete chunked messages, in bytes.

@@ -15,7 +15,6 @@ pub(super) fn declare(config: &Config, metrics: &mut Metrics) {
     metrics.limit(&CONFIG.store_budget_bytes, config.store_budget_bytes);
     metrics.limit(&CONFIG.delegation_lifetime_ms, config.delegation_lifetime_ms);
     metrics.limit(&CONFIG.transaction_lifetime_ms, config.transaction_lifetime_ms);
-    metrics.limit(&CONFIG.clock_tolerance_ms, config.clock_tolerance_ms);
     metrics.limit_against(&CONFIG.slots, slots.slots.into(), Config::default().slot_limits().slots.into());
     metrics.limit(&CONFIG.slot_floor, slots.floor.into());
     metrics.limit(&CONFIG.slot_pool, slots.pool.into());

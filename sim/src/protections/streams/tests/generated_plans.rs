@@ -29,6 +29,11 @@ pub(super) fn scenario_with_common_faults(nodes: u32, chaos_ms: i64) -> Scenario
     let never_half_or_always = || Draw::OneOf(vec![(0, 1), (500, 1), (1_000, 1)]);
     scenario.draws.insert("time.chaos_ms", Draw::Fixed(chaos_ms));
     scenario.draws.insert("links.hubs", Draw::Between(0, 4));
+    scenario.draws.insert("links.neighbours", Draw::Fixed(1));
+    scenario.draws.insert("links.chords", Draw::Fixed(8));
+    scenario.draws.insert("links.channels", Draw::Fixed(2));
+    scenario.draws.insert("links.ordered_per_mille", Draw::Fixed(500));
+    scenario.draws.insert("config.clock_tolerance_ms", Draw::Fixed(3_000));
     scenario.draws.insert("load.relayed_per_mille", never_half_or_always());
     scenario.draws.insert("load.copies", Draw::Between(1, 3));
     scenario.draws.insert("load.cancel_reserve_every", Draw::OneOf(vec![(0, 1), (3, 1)]));

@@ -28,8 +28,11 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     let dice_index = u64::from(victim.0) << 32 | u64::from(wave);
     let mut dice = draft.dice("flood-episodes", dice_index);
     let requested: u64 = draft.roll(&ADVERSARIES.flood_episodes, &mut dice);
-    if requested == 0 || spokes.is_empty() {
+    if requested == 0 {
         return;
+    }
+    if spokes.is_empty() {
+        return draft.report_adjustment(&ADVERSARIES.flood_episodes, requested, 0, MORE_NODES);
     }
     // The flood's length is its number of accounts (`flood_keys`) times the interval between them. Use the
     // scenario's lowest values instead of the sampled ones, so that the episodes do not move when swarm

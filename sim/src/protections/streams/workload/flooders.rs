@@ -139,16 +139,15 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let interval_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
     // Start at a random time between 1/16 and 1/8 of the fault period.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
-    let scenario_sets = |key: &Key| draft.scenario.draws.contains_key(key.path);
     // With steady traffic, the waves move into `window_us`, in which that traffic is measured. The exception
     // is a scenario that delays its traffic until after the first wave, to measure how much room a flood
     // leaves for later senders.
-    let precedes_traffic =
-        |traffic_start_us: u64| scenario_sets(&TRAFFIC.start_ms) && first_us < traffic_start_us;
+    let usual_start_us = TRAFFIC.start_ms.default.unsigned_abs() * 1_000;
+    let precedes_traffic = |start_us: u64| start_us > usual_start_us && first_us < start_us;
     if let Some(steady) = &draft.steady
         && !precedes_traffic(steady.start_us)
     {
-        if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
+        if !draft.scenario.draws.contains_key(ADVERSARIES.flood_wave_ms.path) {
             // Without an interval, the waves are spread over the measured time like other faults.
             let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
             return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();

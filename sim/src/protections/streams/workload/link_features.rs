@@ -3,9 +3,10 @@
 //! This file defines their settings in a plan, and generates the `[peers]` section: the settings, bursts that
 //! use the features, and dropped connections. Each burst and fault has its own random stream.
 
+use super::acts::FRAME_LIMIT;
 use super::draft::prelude::*;
-use crate::plan::is_default;
-use crate::plan::keys::streams::PEERS;
+use crate::plan::keys::streams::{LOAD, PEERS};
+use crate::plan::{Draw, Scenario, is_default, traffic};
 use serde::{Deserialize, Serialize};
 
 /// The optional features of connections. An omitted feature has no effect, so plans that predate it run
@@ -61,6 +62,22 @@ pub struct ChunksPlan {
     pub peer_cost_bytes: u64,
     /// The number of completed messages that are remembered per peer.
     pub tombstones: u32,
+}
+
+/// Chooses the largest chunks if a message can exceed a frame, unless the scenario sets their size.
+pub(crate) fn enable_needed_chunks(scenario: &mut Scenario) {
+    let highest = |key: &Key| scenario.distribution(key).bounds().1.unsigned_abs();
+    let long_bytes = if highest(&PEERS.long_bursts) > 0 { highest(&PEERS.long_bytes) } else { 0 };
+    let largest_of_each_load = [
+        highest(&LOAD.bytes),
+        long_bytes,
+        traffic::largest_message_bytes(scenario),
+        scenario.script.largest_message_bytes(),
+    ];
+    if largest_of_each_load.iter().any(|bytes| *bytes > u64::from(FRAME_LIMIT.max_bytes)) {
+        let key = &PEERS.chunk_bytes;
+        scenario.draws.entry(key.path).or_insert(Draw::Fixed(*key.range.end()));
+    }
 }
 
 /// Samples the link features for the plan's configuration.

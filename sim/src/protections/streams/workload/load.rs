@@ -72,7 +72,10 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
         // Pass no duration, because a burst only has to start within the fault period.
         let at_us = match wave_us {
-            Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
+            // The spread is only a maximum, so a smaller offset is no adjustment.
+            Some(wave_us) if dice.aim.is_none() => {
+                wave_us.saturating_add(dice.below(spread_us + 1)).min(draft.chaos_us - 1)
+            }
             _ => draft.start_us(&mut dice, draft.chaos_us, NO_DURATION),
         };
         let burst = sample_burst(draft, &mut dice, template);

@@ -4,7 +4,6 @@ use super::draft::prelude::*;
 use super::mail_episodes;
 use crate::plan::Entry;
 use crate::plan::generator::LaneBurst;
-use crate::plan::keys::LINKS;
 use crate::plan::keys::streams::MAIL;
 use crate::plan::script::{EntryKind, Role};
 use std::sync::LazyLock;
@@ -14,10 +13,6 @@ const CUSTODY_STALL: &str = "The node's custody fills with 64 mails from its nei
     is offline twice for `mail.away_ms`, and the refusals begin after five times `mail.drain_every_ms`. Other \
     messages to the node, and a clock that is more than 3 s off at any node, can keep custody from filling. \
     The costs of its three crashes count as `crash-for-custody-stall`.";
-
-/// An incident happens on the links of production, which have an ordered channel for each class.
-pub(crate) static PRODUCTION_LINKS: [(&Key, i64); 2] =
-    [(&LINKS.channels, 4), (&LINKS.ordered_per_mille, 1_000)];
 
 pub(crate) static KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
     let mail_defaults =

@@ -30,7 +30,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
     }
     // Record the traffic's lane and relays, so that faults can be aimed at them.
     if let Some(steady) = &mut draft.steady {
-        steady.lane = CLASS.index() as u8;
+        steady.lane = senders[0].class.unwrap_or(CLASS).index() as u8;
         steady.relays = steady.senders.iter().copied().zip(relays.iter().copied().cycle()).collect();
     }
     let mut relays_in_turn = relays.iter().copied().cycle();

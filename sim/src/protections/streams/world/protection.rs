@@ -18,7 +18,9 @@ use crate::protection::{Limit, Protection, Setup, Vocabulary};
 use crate::protections::streams::metrics::instrument::StreamsInstrument;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
-use crate::protections::streams::workload::{draft, lost_mail, overtaking, script, settle_time};
+use crate::protections::streams::workload::{
+    draft, link_features, lost_mail, overtaking, script, settle_time,
+};
 use crate::protections::streams::{
     Config, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, coverage, cycles, limits,
 };
@@ -36,13 +38,15 @@ impl Protection for Streams {
         &VOCABULARY
     }
 
-    /// Adapts the scenario if this seed is *quiet*.
+    /// Enables chunks if the messages need them, and adapts the scenario if this seed is *quiet*.
     ///
     /// The scenario section `[scenes]` stalls one class or channel, to test that the other traffic overtakes
     /// it without delay. Other faults could excuse a delay, so a share of the seeds is quiet: they keep the
     /// load and these stalls, but have no crashes and no disk, network, handler or clock faults.
     fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
-        overtaking::scenario_for_seed(scenario, seed)
+        let mut adapted = overtaking::scenario_for_seed(scenario, seed);
+        link_features::enable_needed_chunks(&mut adapted);
+        adapted
     }
 
     /// Tells users how to keep a quiet seed from replacing one of their settings.
@@ -52,10 +56,6 @@ impl Protection for Streams {
 
     fn entry_kinds(&self) -> Vec<&'static EntryKind> {
         script::KINDS.iter().collect()
-    }
-
-    fn script_defaults(&self) -> Vec<(&'static crate::plan::Key, i64)> {
-        script::PRODUCTION_LINKS.to_vec()
     }
 
     fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {

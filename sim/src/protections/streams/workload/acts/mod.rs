@@ -12,7 +12,8 @@ pub use burst::{Burst, Route};
 pub use flood::{Flood, Forgery};
 pub(crate) use validation::ActionContext;
 
-use self::validation::{DataLimit, FRAME_LIMIT};
+use self::validation::DataLimit;
+pub(super) use self::validation::FRAME_LIMIT;
 use super::hostile::HostileBurst;
 use crate::plan::Entry;
 use crate::plan::script::ClassName;

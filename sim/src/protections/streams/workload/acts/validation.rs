@@ -10,14 +10,14 @@ use crate::units::NodeId;
 use std::fmt::Display;
 
 /// A limit on the data in one message.
-pub(super) struct DataLimit {
+pub(crate) struct DataLimit {
     /// What holds the data, for error messages.
     pub container: &'static str,
     pub max_bytes: u32,
 }
 
 /// The limit of an unchunked message. With its proofs, it fits into a frame of 64 KiB.
-pub(super) const FRAME_LIMIT: DataLimit = DataLimit { container: "a frame", max_bytes: 61_440 };
+pub(crate) const FRAME_LIMIT: DataLimit = DataLimit { container: "a frame", max_bytes: 61_440 };
 
 impl Act {
     pub(crate) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {

@@ -66,7 +66,7 @@ fn sample_mails_per_origin(draft: &Draft<'_>, origin_count: u32, dice: &mut Dice
     }
     let fitting = requested.min(CUSTODY_ENTRIES / origin_count.max(1)).max(1);
     let remedy = "an absence fits into custody unless you set config.custody_entries";
-    draft.report_adjustment(&MAIL.mails, requested, fitting, remedy);
+    draft.report_change(MAIL.mails.path, requested, fitting, remedy);
     fitting
 }
 

@@ -34,6 +34,12 @@ struct FirstAbsence {
 /// Adds the custody stall with this `index` among those of a script. It adds nothing if no mail is held, or if
 /// `hub` has no neighbour to send any.
 pub(crate) fn add_custody_stall_at(draft: &mut Draft<'_>, index: u64, hub: NodeId, at_us: u64) {
+    // One origin alone would exceed its quota before custody is full.
+    if draft.neighbours(hub).len() == 1 && u32::from(hub.0) < draft.scenario.nodes {
+        let node_count = draft.scenario.nodes as u16;
+        let adjacent = [1, node_count - 1].map(|step| (hub, NodeId((hub.0 + step) % node_count)));
+        draft.link_all(adjacent);
+    }
     let neighbours = &draft.neighbours(hub);
     if let Some(mail) = draft.config.mail
         && !neighbours.is_empty()
