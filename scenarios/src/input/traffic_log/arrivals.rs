@@ -1,7 +1,8 @@
 //! Collects the rows of a traffic log into a [`Log`], and describes what was read.
 
 use super::Reading;
-use super::columns::{Columns, Field, Layout, NamedRow, is_value};
+use super::columns::{AMOUNT_ADVICE, Columns, Field, Layout, NamedRow, is_value};
+use super::hidden_load;
 use super::period::{self, Period};
 use super::remarks::{MAX_LISTED, MIN_RISING_COUNTS, PATTERN_ADVICE, Remarks};
 use super::servers::{NGINX_TIMES, Server};
@@ -39,6 +40,20 @@ pub struct TimedRow {
     pub row: Row,
 }
 
+/// Turns amounts with fractions into whole messages, and carries each rest over to the next one.
+#[derive(Default)]
+struct Rounding {
+    rest: f64,
+}
+
+impl Rounding {
+    fn messages(&mut self, amount: f64) -> u64 {
+        let messages = (amount + self.rest).round().max(0.0);
+        self.rest += amount - messages;
+        messages as u64
+    }
+}
+
 #[derive(Default)]
 pub struct Arrivals {
     pub columns: Columns,
@@ -51,6 +66,8 @@ pub struct Arrivals {
     /// The column that each field was first read from.
     read_columns: BTreeMap<Field, String>,
     unread_columns: BTreeSet<String>,
+    /// The ignored columns that could be a number of messages.
+    numeric_columns: Vec<String>,
     form: Option<Form>,
     /// The text of the previous time, and its value. Many rows of a busy log share it.
     last_time: Option<(String, (i64, Form))>,
@@ -68,6 +85,9 @@ pub struct Arrivals {
     /// Also those outside the period, which show how long the counts inside it last.
     rows: Vec<TimedRow>,
     messages: u64,
+    rounding: Rounding,
+    /// If the log has rates: that of each row, by its line. Their counts are known only once their intervals are.
+    rates_per_s: BTreeMap<usize, f64>,
 }
 
 impl Arrivals {
@@ -79,7 +99,12 @@ impl Arrivals {
     pub fn learn_columns(&mut self, rows: &[NamedRow<'_>]) {
         match self.server {
             Some(server) => self.columns.adopt(server, rows),
-            None => self.remarks.row_counter = self.columns.learn(rows).map(|name| quoted(&name)),
+            None => {
+                self.remarks.row_counter = self.columns.learn(rows).map(|name| quoted(&name));
+                if !self.columns.has_stated_amount {
+                    self.numeric_columns = hidden_load::numeric_columns(&self.columns, rows);
+                }
+            }
         }
     }
 
@@ -117,19 +142,26 @@ impl Arrivals {
             let text = values.get(*self.layout.get(&field)?)?.as_str();
             is_value(text).then_some(text)
         };
-        let [time, date, sender, size, class, amount] = Field::ALL.map(value);
+        let [time, date, sender, size, class, amount, rate] = Field::ALL.map(value);
         let Some(us) = time.map_or(Ok(None), |time| self.read_time(time, date))? else {
             self.remarks.skipped.push(line);
             return Ok(());
         };
-        let messages = match amount {
-            Some(text) => whole_number(text, Field::Count, Unit::Count)?,
+        let messages = match (amount, rate) {
+            (Some(text), _) => self.read_count(text)?,
+            (None, Some(text)) => {
+                let per_s =
+                    decimal_number(text).ok_or_else(|| invalid_number(text, Field::Rate, "a number"))?;
+                self.rates_per_s.insert(line, per_s);
+                // One message stands in for those of the interval.
+                u64::from(per_s > 0.0)
+            }
             // A dashboard leaves the count of an idle interval empty.
-            None if self.layout.contains_key(&Field::Count) => {
+            (None, None) if self.has_amounts() => {
                 self.remarks.missing_counts += 1;
                 0
             }
-            None => 1,
+            (None, None) => 1,
         };
         let mut row = Row::default();
         row.count = u32::try_from(messages).unwrap_or(u32::MAX);
@@ -137,13 +169,7 @@ impl Arrivals {
             self.rows.push(TimedRow { us, line, row });
             return Ok(());
         }
-        self.messages = self.messages.saturating_add(messages);
-        if self.messages > MAX_MESSAGES {
-            return Err(format!(
-                "a log may have {} messages; select its busiest part with traffic.period",
-                count(MAX_MESSAGES)
-            ));
-        }
+        self.count_messages(messages)?;
         if messages > 0 {
             if sender.is_none() {
                 self.remarks.missing_senders += messages;
@@ -161,13 +187,66 @@ impl Arrivals {
             self.example = format!("  line      {line}\n  time      {time}\n  sender    {sender}\n");
         }
         // A curve of counts may start at any hour of its day.
-        let is_curve = form == Form::TimeOfDay && amount.is_some();
+        let is_curve = form == Form::TimeOfDay && amount.or(rate).is_some();
         let is_local = matches!(form, Form::WithoutZone | Form::WithoutYear | Form::TimeOfDay) && !is_curve;
         if is_local && let Some(previous) = self.rows.last() {
             self.remarks.step(line, us - previous.us);
         }
         self.rows.push(TimedRow { us, line, row });
         Ok(())
+    }
+
+    /// Whether the current row has a column for a count or a rate.
+    fn has_amounts(&self) -> bool {
+        self.layout.contains_key(&Field::Count) || self.layout.contains_key(&Field::Rate)
+    }
+
+    /// The column that the counts or the rates were read from.
+    fn amount_column(&self) -> Option<&String> {
+        self.read_columns.get(&Field::Count).or_else(|| self.read_columns.get(&Field::Rate))
+    }
+
+    fn count_messages(&mut self, messages: u64) -> Result<(), String> {
+        self.messages = self.messages.saturating_add(messages);
+        if self.messages > MAX_MESSAGES {
+            return Err(format!(
+                "a log may have {} messages; select its busiest part with traffic.period",
+                count(MAX_MESSAGES)
+            ));
+        }
+        Ok(())
+    }
+
+    /// A count with a fraction may be a rate, so only the user can say that it is none.
+    fn read_count(&mut self, text: &str) -> Result<u64, String> {
+        whole_number(text, Field::Count, Unit::Count).or_else(|error| match decimal_number(text) {
+            Some(_) if may_be_grouped(text) => Err(error),
+            Some(amount) if self.columns.has_stated_amount => Ok(self.rounding.messages(amount)),
+            Some(_) => Err(format!(
+                "the count {} has a fraction, and so may be a rate; {AMOUNT_ADVICE}",
+                quoted(text)
+            )),
+            None => Err(error),
+        })
+    }
+
+    /// Gives each row with a rate the messages of its interval.
+    fn apply_rates(&mut self) -> Result<(), String> {
+        let mut total = 0_u64;
+        self.sent.iter_mut().for_each(|(messages, _)| *messages = 0);
+        let mut rounding_by_sender = BTreeMap::<u32, Rounding>::new();
+        for TimedRow { us, line, row } in &mut self.rows {
+            if row.count == 0 || !self.selected_us.contains(us) {
+                continue;
+            }
+            let amount = self.rates_per_s[line] * row.spread_us as f64 / SECOND_US as f64;
+            let messages = rounding_by_sender.entry(row.sender_number()).or_default().messages(amount);
+            row.count = u32::try_from(messages).unwrap_or(u32::MAX);
+            self.sent[row.sender_number() as usize].0 += u64::from(row.count);
+            total += u64::from(row.count);
+        }
+        self.messages = 0;
+        self.count_messages(total)
     }
 
     /// `None` for other text, such as a comment or the label of a total.
@@ -221,7 +300,7 @@ impl Arrivals {
         }
         let wraps = self.rows.last().is_some_and(|previous| previous.us - us > 22 * HOUR_US);
         // A curve of counts describes a day, whichever hour it starts with.
-        if form == Form::TimeOfDay && wraps && !self.layout.contains_key(&Field::Count) {
+        if form == Form::TimeOfDay && wraps && !self.has_amounts() {
             return Err(invalid(text, "it may be on the next day, so it needs its date"));
         }
         Ok(Some(us))
@@ -279,12 +358,20 @@ impl Arrivals {
             });
         };
         self.rows.sort_by_key(|row| row.us);
-        let has_counts = self.read_columns.contains_key(&Field::Count);
+        let has_counts = self.amount_column().is_some();
         if has_counts {
             spreads::spread_counts(&mut self.rows, form, &self.selected_us, &mut self.remarks);
         }
+        if self.read_columns.contains_key(&Field::Rate)
+            && self.rows.iter().all(|timed| timed.row.spread_us > 0)
+        {
+            self.apply_rates()?;
+        }
         self.select_period(form)?;
         self.check_span(form)?;
+        if !has_counts {
+            hidden_load::check_intervals(&self.rows, &self.numeric_columns)?;
+        }
         self.review_columns(form);
         self.review_senders();
         self.review_ports();
@@ -369,16 +456,24 @@ impl Arrivals {
                  {other} with traffic.time_format=ms."
             ));
         }
-        if self.remarks.has_grouped_time && self.rows.iter().all(|row| row.us < SECOND_US) {
+        let has_stated_unit = self.columns.time_format != TimeFormat::Detected;
+        if self.remarks.has_grouped_time && !has_stated_unit && self.rows.iter().all(|row| row.us < SECOND_US)
+        {
             self.remarks.doubt(
-                "The log lasts less than a second. If the points in its times separate thousands, remove them.",
+                "The log lasts less than a second. If the points in its times separate thousands, remove them. If not, \
+                 state their unit with traffic.time_format.",
             );
         }
         // The last count may only mark the end.
         let rows = &self.rows[..self.rows.len() - 1];
         let counts = || rows.iter().map(|timed| timed.row.count);
         if rows.len() >= MIN_RISING_COUNTS && counts().is_sorted() && counts().next() < counts().next_back() {
-            self.remarks.rising_counts = self.read_columns.get(&Field::Count).cloned();
+            let column = self.read_columns.get(&Field::Count).cloned();
+            if self.columns.has_stated_amount {
+                self.remarks.stated_rising_counts = column;
+            } else {
+                self.remarks.rising_counts = column;
+            }
         }
     }
 
@@ -413,7 +508,7 @@ impl Arrivals {
                 simulated(max_ms),
                 strays.as_deref().unwrap_or("Set traffic.period=FROM..TO, or correct traffic.time_format")
             )
-        } else if last.row.spread_us == 0 && self.read_columns.contains_key(&Field::Count) {
+        } else if last.row.spread_us == 0 && self.amount_column().is_some() {
             "a count lasts until the next time, but there is none; add a last row with a count of 0, or set traffic.columns=count="
                 .to_owned()
         } else if let Some(unit) = self.unit_unless_spreadsheet_days(form) {
@@ -495,7 +590,7 @@ impl Arrivals {
             Resolution::WholeSeconds => {
                 " The times are whole seconds, so each is spread over its second at random."
             }
-            Resolution::Counts if !self.read_columns.contains_key(&Field::Count) => &rounded,
+            Resolution::Counts if self.amount_column().is_none() => &rounded,
             Resolution::Counts if self.remarks.omits_intervals => {
                 " Each count is spread at random over its interval."
             }
@@ -540,12 +635,26 @@ fn whole_number(text: &str, field: Field, unit: Unit) -> Result<u64, String> {
         plain.split_once('.').is_some_and(|(whole, fraction)| whole.len() <= 3 && fraction == "000");
     match unit.parse(&plain).map(u64::try_from) {
         Ok(Ok(number)) if !is_ambiguous => Ok(number),
-        _ => Err(format!(
-            "the {0} {1} is invalid: expected a whole number without separators; to ignore it, set traffic.columns={0}=",
-            field.name(),
-            quoted(text)
-        )),
+        _ => Err(invalid_number(text, field, "a whole number")),
     }
+}
+
+fn decimal_number(text: &str) -> Option<f64> {
+    spellings::plain_number(text).parse().ok().filter(|number: &f64| number.is_finite() && *number >= 0.0)
+}
+
+/// Whether the point in a count such as `1.250` may separate thousands.
+fn may_be_grouped(text: &str) -> bool {
+    text.split_once('.')
+        .is_some_and(|(whole, fraction)| whole != "0" && whole.len() <= 3 && fraction.len() == 3)
+}
+
+fn invalid_number(text: &str, field: Field, expected: &str) -> String {
+    format!(
+        "the {0} {1} is invalid: expected {expected} without separators; to ignore it, set traffic.columns={0}=",
+        field.name(),
+        quoted(text)
+    )
 }
 
 fn read_class(text: &str) -> Result<Class, String> {

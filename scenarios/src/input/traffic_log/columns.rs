@@ -21,10 +21,13 @@ pub enum Field {
     Size,
     Class,
     Count,
+    /// Messages per second, instead of a count.
+    Rate,
 }
 
 impl Field {
-    pub const ALL: [Self; 6] = [Self::Time, Self::Date, Self::Sender, Self::Size, Self::Class, Self::Count];
+    pub const ALL: [Self; 7] =
+        [Self::Time, Self::Date, Self::Sender, Self::Size, Self::Class, Self::Count, Self::Rate];
 
     /// The first is its own name.
     fn usual_names(self) -> impl Iterator<Item = &'static str> {
@@ -44,6 +47,7 @@ impl Field {
             }
             Self::Class => "class lane",
             Self::Count => "count requests messages events arrivals hits request_count doc_count",
+            Self::Rate => "rate",
         };
         names.split(' ')
     }
@@ -55,6 +59,9 @@ impl Field {
 
 /// A dashboard uses these for counts, for rates, or for either.
 const RATE_NAMES: [&str; 5] = ["value", "rate", "rate_per_s", "rps", "qps"];
+
+pub const AMOUNT_ADVICE: &str = "set traffic.columns=count=NAME if a column counts the messages until the next row, \
+    traffic.columns=rate=NAME if it has messages per second, or traffic.columns=count= if each row is one message";
 
 /// A search needs memory for each group in each state of the compiled pattern.
 const MAX_PATTERN_GROUPS: usize = 100;
@@ -70,6 +77,8 @@ pub type NamedRow<'n> = (Cow<'n, [String]>, Vec<String>);
 pub struct Columns {
     /// The columns that the user or a server's layout has named. A field with an empty name is not read.
     named: BTreeMap<Field, String>,
+    /// Whether the user has stated how many messages a row stands for.
+    pub(super) has_stated_amount: bool,
     /// The columns that have a value in most rows. They are preferred to others for the same field.
     filled: BTreeSet<String>,
     /// Whether the user has set the number of senders, which outweighs an address that is only guessed to be one.
@@ -101,7 +110,22 @@ impl Columns {
                 return Err(format!("`{}` is named twice", field.name()));
             }
         }
-        Ok(Self { named, ..Self::default() })
+        let mut columns = Self { named, ..Self::default() };
+        columns.state_amount()?;
+        Ok(columns)
+    }
+
+    /// Notes a count or a rate that the user has named. A row has at most one of them.
+    fn state_amount(&mut self) -> Result<(), String> {
+        self.has_stated_amount = self.is_named(Field::Count) || self.is_named(Field::Rate);
+        let amounts =
+            Vec::from_iter(self.named().filter(|(field, _)| [Field::Count, Field::Rate].contains(field)));
+        match amounts[..] {
+            [_, _] => return Err("name either the count or the rate".to_owned()),
+            [(Field::Rate, _)] => self.name(Field::Count, ""),
+            _ => {}
+        }
+        Ok(())
     }
 
     pub fn set_pattern(&mut self, pattern: String) -> Result<(), String> {
@@ -115,14 +139,15 @@ impl Columns {
         }
         for group in regex.capture_names().flatten() {
             let field = Field::ALL.into_iter().find(|field| field.name() == group);
-            let unknown = || format!("the group `{group}` is not time, date, sender, size, class or count");
+            let unknown =
+                || format!("the group `{group}` is not time, date, sender, size, class, count or rate");
             self.named.entry(field.ok_or_else(unknown)?).or_insert_with(|| group.to_owned());
         }
         if !pattern.is_empty() && !self.is_named(Field::Time) {
             return Err(r"it needs a group for the time, such as (?<time>\S+)".to_owned());
         }
         self.pattern = pattern;
-        Ok(())
+        self.state_amount()
     }
 
     /// Takes numbers as positions, unless `first_line` is a header with those names, as pandas writes it.
@@ -218,14 +243,17 @@ impl Columns {
             return Some(field);
         }
         let (without_remark, _) = column.split_once(['(', '[']).unwrap_or((column, ""));
-        Field::ALL.into_iter().filter(|field| !self.named.contains_key(field)).find(|field| {
-            field.usual_names().any(|usual| match field {
-                Field::Time => {
-                    keywords::is_same(without_remark, usual) || times::is_name_with_unit(column, usual)
-                }
-                _ => keywords::is_same(column, usual),
-            })
-        })
+        // No name shows for sure that a rate is per second.
+        Field::ALL.into_iter().filter(|field| !self.named.contains_key(field) && *field != Field::Rate).find(
+            |field| {
+                field.usual_names().any(|usual| match field {
+                    Field::Time => {
+                        keywords::is_same(without_remark, usual) || times::is_name_with_unit(column, usual)
+                    }
+                    _ => keywords::is_same(column, usual),
+                })
+            },
+        )
     }
 
     pub(super) fn is_time(&self, column: &str) -> bool {
@@ -261,8 +289,8 @@ impl Columns {
         let mut unread = names.iter().zip(&fields).filter(|(_, field)| field.is_none());
         if !knows_count && let Some(name) = unread.find_map(|(name, _)| keywords::find(name, &RATE_NAMES)) {
             return Err(format!(
-                "`{name}` could be a count or a rate; set traffic.columns=count={name} if it counts the messages until \
-                 the next row, or traffic.columns=count= if each row is one message"
+                "`{name}` could be a count or a rate; {}",
+                AMOUNT_ADVICE.replace("NAME", name)
             ));
         }
         Ok(layout)
@@ -270,7 +298,7 @@ impl Columns {
 }
 
 /// Whether the values are different and nearly consecutive numbers. Concurrent requests end out of order.
-fn numbers_rows(values: &[&str]) -> bool {
+pub(super) fn numbers_rows(values: &[&str]) -> bool {
     let numbers = BTreeSet::<u64>::from_iter(values.iter().filter_map(|value| value.parse().ok()));
     let span = numbers.last().zip(numbers.first()).map_or(0, |(last, first)| last - first);
     numbers.len() == values.len()

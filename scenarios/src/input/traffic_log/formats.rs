@@ -3,6 +3,7 @@
 
 use super::columns::{Columns, Field, NamedRow};
 use super::free_text::{self, ANY_SERVER, FreeText};
+use super::pattern::{self, Pattern};
 use super::remarks::PATTERN_ADVICE;
 use super::servers::{self, LINE_FORMATS, LineFormat, RECORD_SERVERS, Server, W3C};
 use super::table::TimedTable;
@@ -12,7 +13,6 @@ use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::record::Record;
 use crate::input::logs::table::{DELIMITERS, SPACES, joined_header};
 use crate::input::logs::{keywords, logfmt, spellings};
-use regex_lite::Regex;
 use serde_json::Value;
 
 /// A header is at most this many lines below the first line that could be a header or a row.
@@ -37,11 +37,16 @@ pub enum Format {
     Times,
     Table(TimedTable),
     FreeText(FreeText),
-    Pattern(Regex),
+    Pattern(Pattern),
 }
 
 /// Chooses the format of the first lines of a log. Also returns the number of lines above its header.
 pub fn choose(sample: &[Line], columns: &mut Columns) -> Result<(Format, usize), String> {
+    if columns.pattern.is_empty()
+        && let Some(known) = pattern::of_known_format(sample)
+    {
+        columns.set_pattern(known.to_owned())?;
+    }
     columns.find_positions(&sample[0].text);
     let Some((format, titles)) = most_likely(sample, columns) else {
         return Err(format!(
@@ -60,7 +65,7 @@ pub fn choose(sample: &[Line], columns: &mut Columns) -> Result<(Format, usize),
 
 fn most_likely(sample: &[Line], columns: &Columns) -> Option<(Format, usize)> {
     if !columns.pattern.is_empty() {
-        return Some((Format::Pattern(Regex::new(&columns.pattern).expect("it was checked")), 0));
+        return Some((Format::Pattern(Pattern::new(&columns.pattern)), 0));
     }
     let (known, known_lines) = choose_known(sample, columns);
     // A time with a zone is still a time if a message follows it.
@@ -174,7 +179,7 @@ impl Format {
             Self::Times => !line.contains([',', '\t', '=', '"']) && is_time(line.trim()),
             Self::Table(table) => table.has_time(line),
             Self::FreeText(text) => text.is_event(line),
-            Self::Pattern(pattern) => pattern.is_match(line),
+            Self::Pattern(pattern) => pattern.find(line).is_some(),
         }
     }
 
@@ -222,10 +227,8 @@ impl Format {
                 (owned(ANY_SERVER.marks), text.values(row).map(|values| owned(&values)).unwrap_or_default())
             }
             Self::Pattern(pattern) => {
-                let groups = Vec::from_iter(pattern.capture_names().flatten());
-                let found = pattern.captures(row);
-                let value = |group: &&str| Some(found.as_ref()?.name(group)?.as_str().trim().to_owned());
-                (owned(&groups), groups.iter().map(|group| value(group).unwrap_or_default()).collect())
+                let values = pattern.find(row).unwrap_or_default().into_iter().map(Option::unwrap_or_default);
+                return Ok(Some(((&pattern.groups).into(), values.collect())));
             }
             Self::Times => (owned(&[Field::Time.name()]), owned(&[row.trim()])),
             Self::Json | Self::Logfmt => {

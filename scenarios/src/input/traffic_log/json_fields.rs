@@ -48,7 +48,7 @@ fn paths_holding<'p>(test: fn(&str) -> bool, paths: &'p BTreeSet<String>, record
     paths.iter().map(String::as_str).filter(|path| !is_in_array(path)).filter(holds).collect()
 }
 
-fn is_timestamp(text: &str) -> bool {
+pub fn is_timestamp(text: &str) -> bool {
     let is_date = || matches!(times::parse(text, None), Ok((_, Form::Absolute | Form::WithoutZone)));
     // A large number may have an exponent.
     let is_unix_time = text.parse().is_ok_and(|number: f64| free_text::is_unix_time(&format!("{number:.0}")));

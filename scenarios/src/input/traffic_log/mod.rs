@@ -7,10 +7,14 @@ mod arrivals;
 mod columns;
 mod formats;
 mod free_text;
+mod hidden_load;
 mod json_fields;
 mod limits;
+mod pattern;
 mod period;
 mod remarks;
+#[cfg(test)]
+mod remedy_tests;
 mod rows;
 mod servers;
 mod spreads;

@@ -46,6 +46,8 @@ pub struct Remarks {
     pub row_counter: Option<String>,
     /// The column of the counts, if they only rise.
     pub rising_counts: Option<String>,
+    /// The same, if the user has named that column.
+    pub stated_rising_counts: Option<String>,
     other_doubts: String,
     forward: Steps,
     backward: Steps,
@@ -109,6 +111,9 @@ impl Remarks {
         if let Some(column) = &self.row_counter {
             text += &format!(" {column} numbers the rows, so each is one message.");
         }
+        if let Some(column) = &self.stated_rising_counts {
+            text += &format!(" Took the rising counts in {column} as a ramp, and not as a running total.");
+        }
         if self.missing_senders > 0 {
             text +=
                 &format!(" Took {} without a sender as from one.", counted(self.missing_senders, "message"));
@@ -139,9 +144,11 @@ impl Remarks {
         let tolerated_percent = if has_pattern { 99 } else { 1 };
         if skipped * 100 > all * tolerated_percent {
             let percent = 100.0 * skipped as f64 / all as f64;
+            let filter = if has_pattern { "" } else { ", or select the others with traffic.pattern" };
             let [skipped, all] = [skipped, all].map(|rows| count(rows as u64));
             text += &format!(
-                " {skipped} of the log's {all} rows ({percent:.1} %) were skipped, so the real load may be higher."
+                " {skipped} of the log's {all} rows ({percent:.1} %) were skipped, so the real load may be higher. \
+                 If they hold no messages, remove them{filter}."
             );
         }
         if let Some(line) = self.against_order().and_then(|steps| steps.clock_change) {
@@ -152,18 +159,19 @@ impl Remarks {
         } else if let Some(line) = self.against_order().and_then(|steps| steps.first_long) {
             text += &format!(
                 " The log's times go back by half an hour or more in line {line}. If that is because their date was \
-                 missed or misread, set traffic.time_format or traffic.pattern."
+                 missed or misread, set traffic.time_format or traffic.pattern. If not, sort the rows."
             );
         }
         if let Some(column) = &self.rising_counts {
             text += &format!(
                 " The counts in {column} never fall. If they are a running total, the real load is lower; export their \
-                 differences."
+                 differences. If not, name their column with traffic.columns=count=NAME."
             );
         }
         if (1..rows).contains(&self.named_like_totals.len()) {
             text += &format!(
-                " Line {} of the log was read as traffic. If it is a total, the real load is lower; remove it.",
+                " Line {} of the log was read as traffic. If it is a total, the real load is lower; remove it. If \
+                 not, rename its cell.",
                 first_of(&self.named_like_totals, MAX_LISTED)
             );
         }

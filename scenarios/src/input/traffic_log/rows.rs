@@ -4,11 +4,12 @@
 use super::arrivals::Arrivals;
 use super::columns::{Columns, Field};
 use super::formats::{self, Format};
+use super::pattern::Record;
 use super::period::Period;
 use super::remarks::PATTERN_ADVICE;
 use super::servers::Server;
 use super::table::TimedTable;
-use super::{json_fields, limits};
+use super::{hidden_load, json_fields, limits};
 use crate::input::logs::lines::Line;
 use crate::input::logs::reader::Reader;
 use crate::input::logs::table::Quote;
@@ -33,9 +34,24 @@ pub fn read(input: &mut dyn Read, columns: &Columns, period: &Period) -> Result<
     reader.skip(titles);
     while let Some(mut line) = reader.next()? {
         limits::check_progress(&reader.lines)?;
+        if let Format::Pattern(pattern) = &mut rows.format {
+            match pattern.find(&line.text) {
+                Some(found) => add_record(pattern.add(line.number, found), &mut rows.arrivals)?,
+                None => rows.arrivals.remarks.skipped.push(line.number),
+            }
+            continue;
+        }
         rows.add(&mut line, &mut reader).map_err(|cause| format!("line {}: {cause}", line.number))?;
     }
+    if let Format::Pattern(pattern) = &mut rows.format {
+        add_record(pattern.finish(), &mut rows.arrivals)?;
+    }
     Ok(rows.arrivals)
+}
+
+fn add_record(record: Option<Record>, arrivals: &mut Arrivals) -> Result<(), String> {
+    let Some((line, values)) = record else { return Ok(()) };
+    arrivals.add(line, &values).map_err(|cause| format!("line {line}: {cause}"))
 }
 
 fn read_sample(reader: &mut Reader<'_>, columns: &Columns) -> Result<Vec<Line>, String> {
@@ -69,6 +85,10 @@ impl Rows {
         let server = format.server(sample, &columns);
         let mut arrivals = Arrivals::new(columns, period.clone(), server);
         let mut texts = Vec::from_iter(sample.iter().map(|line| line.text.clone()));
+        let may_be_wrapped = matches!((&format, server), (Format::Json, None) | (Format::FreeText(_), _));
+        if may_be_wrapped && !arrivals.columns.has_stated_amount {
+            hidden_load::check_arrays(&arrivals.columns, &texts)?;
+        }
         match &format {
             Format::Table(table) => texts = table.rows(sample).into_iter().map(|(row, _)| row).collect(),
             Format::Json if server.is_none() => {
@@ -87,6 +107,9 @@ impl Rows {
             texts.iter().filter_map(|text| format.split(text, &arrivals.columns, server).ok()?),
         );
         arrivals.learn_columns(&rows);
+        if let Format::Pattern(pattern) = &format {
+            arrivals.set_names(&pattern.groups)?;
+        }
         Ok(Self { format, server, arrivals })
     }
 

@@ -11,6 +11,8 @@ use std::ops::Range;
 /// Fewer rows may have been written by hand, and can form a pattern by chance.
 const MIN_EXPORTED_ROWS: usize = 20;
 
+const EXACT_TIMES: &str = "Export exact times or counts. If these times are exact, write them as the time since the start, such as `60s`.";
+
 /// Spreads each count until the next of the sorted `rows`, or over one interval if an export has left out the
 /// empty ones. Only the gaps that start in `selected_us` are reported.
 pub fn spread_counts(rows: &mut [TimedRow], form: Form, selected_us: &Range<i64>, remarks: &mut Remarks) {
@@ -50,13 +52,19 @@ pub fn spread_counts(rows: &mut [TimedRow], form: Form, selected_us: &Range<i64>
     }
     remarks.omits_intervals = omits_intervals;
     let reading = if omits_intervals {
-        "The missing ones were taken as empty. If each count lasts until the next row, end the log with a count of 0."
+        "The missing ones were taken as empty."
     } else {
-        "Such a count was spread until the next row. If the gap was idle, the real peak is higher; start it with a \
-         count of 0."
+        "Such a count was spread until the next row. If the gap was idle, the real peak is higher."
+    };
+    // An export with a usual interval is not taken for a drawn curve.
+    let otherwise = if is_export && usual_us.is_some() {
+        "add a row for each interval"
+    } else {
+        "end the log with a count of 0"
     };
     remarks.doubt(&format!(
-        "The counts seem to be for intervals of {}, but a gap follows line {}. {reading}",
+        "The counts seem to be for intervals of {}, but a gap follows line {}. {reading} Start each idle gap \
+         with a count of 0, or else {otherwise}.",
         duration(interval_us),
         first_of(&before_gaps, MAX_LISTED)
     ));
@@ -85,12 +93,12 @@ pub fn spread_messages(
             step_us = Some(shared_us);
             remarks.doubt(&format!(
                 "The log's times seem to be rounded to {step}. If its messages really came at once, the real peak is \
-                 higher; write the times with their milliseconds."
+                 higher. {EXACT_TIMES}"
             ));
         } else {
             remarks.doubt(&format!(
                 "The log's senders seem to share a timer of {step}. If their times were only rounded, the real peak \
-                 is lower; export exact times or counts."
+                 is lower. {EXACT_TIMES}"
             ));
         }
     }
@@ -107,12 +115,12 @@ fn set_spread(rows: &mut [TimedRow], spread_us: i64) {
 }
 
 /// The distances between consecutive different times.
-fn gaps(rows: &[TimedRow]) -> Vec<i64> {
+pub fn gaps(rows: &[TimedRow]) -> Vec<i64> {
     rows.windows(2).map(|pair| pair[1].us - pair[0].us).filter(|gap_us| *gap_us > 0).collect()
 }
 
 /// The length of most gaps, give or take the tenth by which a collector can be late.
-fn usual_gap(gaps: &[i64]) -> Option<i64> {
+pub fn usual_gap(gaps: &[i64]) -> Option<i64> {
     let mut sorted = gaps.to_vec();
     sorted.sort_unstable();
     let median_us = *sorted.get(gaps.len().saturating_sub(1) / 2)?;

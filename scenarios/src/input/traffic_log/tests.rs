@@ -332,7 +332,8 @@ fn the_summary_has_the_rates_and_everything_that_was_left_out_or_changed() {
         "3 rows, 1 skipped (no time in line 5). 60 messages from the scenario's senders in 30.0 seconds, at a mean of 2/s and a \
          peak of 5/s. Took the time from `time_s`, the size from `size`, the count from `count`, and ignored `note`. \
          Each count is spread at random until the next row. Took 1 missing count as 0. \
-         Took 1 size of 0 as 1 byte. 1 of the log's 4 rows (25.0 %) were skipped, so the real load may be higher."
+         Took 1 size of 0 as 1 byte. 1 of the log's 4 rows (25.0 %) were skipped, so the real load may be higher. \
+         If they hold no messages, remove them, or select the others with traffic.pattern."
     );
 }
 

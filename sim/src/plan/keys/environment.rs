@@ -167,9 +167,9 @@ declare! {
         bytes = 128, MESSAGE_BYTES;
         /// A file of recorded arrivals, which replaces the rate and the duration. A path in a scenario file is relative to that file.
         log = 0, SIZE, notation: Text, example: Some("FILE");
-        /// The columns of the log that hold the time, sender, size, class and count, such as `time=received,sender=user.id`. A number is a position, from 1. Usual names need not be given. `size=` reads no size.
+        /// The columns of the log that hold the time, sender, size, class, and count or rate, such as `time=received,sender=user.id`. A number is a position, from 1. Usual names need not be given. `size=` reads no size.
         columns = 0, SIZE, notation: Text;
-        /// A regular expression for the lines of the log, with the named group `time` and optionally `sender`, `size`, `class` and `count`. Lines that do not match are skipped.
+        /// A regular expression for the lines of the log, with the named group `time` and optionally `sender`, `size`, `class`, `count` and `rate`. Lines that do not match are skipped.
         pattern = 0, SIZE, notation: Text;
         /// The format of the log's times: `strftime` directives such as `%d/%m/%Y %H:%M:%S`, or the unit of a number, such as `ms`.
         time_format = 0, SIZE, notation: Text;
