@@ -1,5 +1,6 @@
 //! What Groundhog's other crates and its tests use beside the documented API. Any release can change it.
 
+pub use crate::compare::align::align_steady_rows;
 pub use crate::compare::side::Side;
 pub use crate::compare::thresholds::threshold_names;
 pub use crate::csv::csv;

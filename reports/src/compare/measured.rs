@@ -6,6 +6,7 @@ use crate::compare::summary_format_1;
 use crate::folder::{CHECKPOINTS, PLAN, SUMMARY};
 use crate::histograms::read_interval_log;
 use crate::input::{FileKind, has_extension, locate, read_text};
+use crate::steady_row;
 use crate::summary::FORMAT;
 use crate::totals::Totals;
 use groundhog_sim::figures::Shape;
@@ -34,6 +35,7 @@ pub struct Measured {
     pub may_rise_percent: BTreeMap<String, u64>,
     /// Metric values by key, in display order. A percentile with too few samples is null, and so is a metric that a
     /// baseline cannot check.
+    #[serde(deserialize_with = "steady_row::deserialize")]
     pub figures: Map<String, Value>,
     /// The classes whose latency over the whole run includes a warm-up. A baseline does not record them.
     #[serde(skip)]
@@ -140,7 +142,7 @@ fn with_histograms(folder: &Path, summary: &Value, command: &Value) -> Measured 
             }
         }
     }
-    measured
+    Measured { figures: steady_row::with_class_name(measured.figures), ..measured }
 }
 
 impl Measured {

@@ -3,10 +3,12 @@
 //! A comparison has two sides, `before` and `after`, and each is a list of [`Measured`] scenarios.
 //! [`compare`] pairs the scenarios by name, and collects the thresholds that `after` exceeds in any of them.
 
+pub(crate) mod align;
 mod brief;
 mod measured;
 mod metric_key;
 mod noise;
+mod outdated;
 mod render;
 mod rescued;
 mod scenario;
@@ -99,6 +101,7 @@ pub fn compare<'a>(before: &'a [Measured], after: &'a [Measured]) -> (Comparison
         if let Some(older) = before.iter().find(|older| older.scenario == newer.scenario) {
             let pair = ScenarioPair::new(older, newer);
             failures.extend(pair.unchecked_thresholds(newer));
+            failures.extend(pair.outdated_baseline());
             scenarios.push(pair);
         }
     }

@@ -14,6 +14,7 @@ use crate::stages::describe_change;
 use groundhog_sim::internal::latency::LADDER;
 use groundhog_sim::internal::ledger::compare::first_differing_interval;
 use groundhog_sim::internal::metrics::{Estimate, TimeSpent};
+use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::plan::Plan;
 use serde::Serialize;
 use serde_json::Value;
@@ -206,7 +207,7 @@ impl<'a> ScenarioPair<'a> {
         let ["latency", class] = metric.key().parent()[..] else { return false };
         let sides = [self.before, self.after];
         sides.iter().any(|side| side.warmed_up_classes.iter().any(|other| other == class))
-            && sides.iter().all(|side| side.has_steady_latency())
+            && sides.iter().all(|side| side.samples(&format!("{STEADY_LATENCY} {class}")).is_some())
     }
 
     /// Which stage explains the change of a latency, if both sides have recorded their stages.

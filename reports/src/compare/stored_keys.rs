@@ -17,7 +17,7 @@ use groundhog_sim::internal::metrics::{
     EFFECT_PREFIX, Estimate, OTHER_CAUSES, Period, RECOVERY, Throughput, TimeRange, TimeSpent,
 };
 use groundhog_sim::internal::outcome::flatten;
-use groundhog_sim::metrics::{STEADY_LATENCY, THROUGHPUT};
+use groundhog_sim::metrics::THROUGHPUT;
 use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -138,10 +138,6 @@ impl Measured {
         kept.map(|(key, value)| (key.as_str(), value.as_u64()))
     }
 
-    pub(crate) fn has_steady_latency(&self) -> bool {
-        self.figures.keys().any(|key| MetricKey::new(key).id() == STEADY_LATENCY)
-    }
-
     /// Whether this is a baseline that has left out the value with this key, because it is too noisy to check.
     pub(crate) fn has_left_out(&self, key: &str) -> bool {
         self.is_baseline() && self.figures.get(key).is_some_and(Value::is_null)
@@ -171,7 +167,11 @@ impl Measured {
     }
 
     pub(crate) fn latency_ns(&self, class: &str, label: &str) -> Option<u64> {
-        self.number(&format!("{class} {}_ns", label.replace('.', "_")))
+        self.number(&Self::latency_key(class, label))
+    }
+
+    pub(crate) fn latency_key(class: &str, label: &str) -> String {
+        format!("{class} {}_ns", label.replace('.', "_"))
     }
 
     /// A kind may be listed several times.

@@ -52,6 +52,7 @@ pub struct ScenarioResults {
     /// Simulated time, in milliseconds.
     pub simulated_ms: u64,
     /// Metrics that do not accumulate over seeds: latencies in nanoseconds and the peak use of limits.
+    #[serde(deserialize_with = "crate::steady_row::deserialize")]
     pub figures: BTreeMap<String, u64>,
 }
 

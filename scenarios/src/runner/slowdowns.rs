@@ -258,11 +258,13 @@ pub fn judge(
     }
     for baseline in baselines.iter().filter(|baseline| !baseline.has_costs()) {
         let description = "its baseline lacks flushes, writes and bytes, so no default threshold applies";
-        let target =
-            Vec::from_iter(targets.iter().filter(|target| target.scenario_name() == baseline.scenario));
-        let keep = Some(update_command(&target));
-        failures
-            .push(Failure { keep, ..Failure::new(Exit::NothingChecked, &baseline.scenario, description) });
+        failures.push(Failure::new(Exit::NothingChecked, &baseline.scenario, description));
+    }
+    // A failure that is about a whole scenario is about its baseline.
+    for failure in failures.iter_mut().filter(|failure| failure.exit != Exit::Slow) {
+        if let Some(target) = targets.iter().find(|target| target.scenario_name() == failure.what) {
+            failure.keep = Some(update_command(&[target]));
+        }
     }
     let mut within: Vec<String> = current.iter().map(|measured| measured.scenario.clone()).collect();
     within.retain(|name| slower.iter().all(|target| target.scenario_name() != name));

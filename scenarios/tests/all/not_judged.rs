@@ -52,7 +52,7 @@ fn a_slow_warm_up_is_no_slowdown_but_a_slow_measured_time_is() {
     };
     let folder = Folder::with("plain.toml", format!("{STEADY}{traffic}"));
     folder.run("run plain.toml --out plain", SUCCESS);
-    for (at, code, expected) in [("2s", SUCCESS, ""), ("7s", METRIC_MISSED, "steady-latency traffic p90")] {
+    for (at, code, expected) in [("2s", SUCCESS, ""), ("7s", METRIC_MISSED, "steady-latency packet p90")] {
         folder.write("slow.toml", format!("{STEADY}{traffic}\n{}", slow(at)));
         folder.run("run slow.toml --out slow", SUCCESS);
         folder.assert_prints("compare plain slow", code, expected);

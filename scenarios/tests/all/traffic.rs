@@ -43,7 +43,8 @@ fn every_protection_gets_a_fractional_rate_and_excludes_the_warm_up() {
         let expected =
             json!({"offered": 25, "delivered": 25, "completed": 25, "refused": 0, "window-us": 10_000_000});
         assert_eq!(metrics["throughput"]["counts"], expected, "{protection}");
-        assert_eq!(metrics["steady-latency"]["latency"]["traffic"]["from_intended"]["samples"], 25);
+        let class = if protection == "streams" { "application" } else { "packet" };
+        assert_eq!(metrics["steady-latency"]["latency"][class]["from_intended"]["samples"], 25);
     }
 }
 

@@ -13,7 +13,7 @@ use super::series::MessageSeries;
 use super::slices::Slices;
 use super::stages::groups::Groups;
 use super::{BusyTimes, Move, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, Throughput};
-use crate::figures::{ByName, Figure, Shape};
+use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::paged_map::PagedMap;
@@ -22,7 +22,7 @@ use crate::outcome::Outcome;
 use crate::outcome::account::{Account, FailureKind, Loss, Offer, Period};
 use crate::units::{Lane, MessageId, SimTime};
 use rustc_hash::FxHashSet;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A message that has just settled.
@@ -329,18 +329,6 @@ impl Messages {
         window.end.min(run_end).as_us().saturating_sub(window.start.as_us())
     }
 
-    /// Traffic of a single class has one row, whatever that class is, so that protections can be compared.
-    fn take_latency(&mut self) -> ByName<Latency> {
-        let by_class = std::mem::take(&mut self.latency);
-        let classes = BTreeSet::from_iter(self.account.offered.keys().map(|offer| offer.class));
-        if classes.len() > 1 {
-            return by_class.into_iter().collect();
-        }
-        let mut all = Latency::default();
-        by_class.values().for_each(|latency| all.add(latency));
-        ByName::from_iter([("traffic", all)])
-    }
-
     /// The metrics of a run that ended at `end`.
     pub fn figures(&mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let undelivered = self.account.share_in(Period::Measured, |_| true);
@@ -363,7 +351,7 @@ impl Messages {
             ),
         ];
         if self.window.is_some() {
-            let latency = Shape::Latency(self.take_latency());
+            let latency = Shape::Latency(std::mem::take(&mut self.latency).into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
         figures.push(backlog_over_time);

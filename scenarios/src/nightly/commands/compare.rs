@@ -15,6 +15,7 @@ use crate::runner::exit::{claim_folder, exit_at_limits, is_within, print_failure
 use crate::runner::older_build::plan_for_version;
 use crate::runner::simulate::{RunSettings, simulate};
 use clap::Args;
+use groundhog_reports::internal::align_steady_rows;
 use groundhog_reports::internal::{Side, labelled, one_line, write_comparison};
 use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, exit, measured};
 use groundhog_sim::internal::words::counted;
@@ -118,8 +119,9 @@ fn version_of(program: &Path) -> Result<String> {
 }
 
 fn compare_results(arguments: &Arguments, after_path: &Path) -> Result<Exit> {
-    let before = measured(&arguments.before)?;
+    let mut before = measured(&arguments.before)?;
     let after = measured(after_path)?;
+    align_steady_rows(&mut before, &after);
     let (comparison, failures) = compare(&before, &after);
     if comparison.scenarios.is_empty() {
         let before = arguments.before.display();
