@@ -48,6 +48,7 @@
 mod compare;
 mod csv;
 mod curves;
+mod duplicates;
 mod effects;
 mod failure;
 mod folder;
@@ -71,6 +72,7 @@ mod sequence_diagram;
 #[expect(missing_docs, reason = "it is internal")]
 mod sizing;
 mod stages;
+mod steady_row;
 mod summary;
 mod terminal;
 mod text;

@@ -3,6 +3,7 @@
 //! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
 //! runs have nothing to report for it.
 
+use crate::duplicates;
 use crate::format::{count, counted, duration};
 use crate::limits;
 use crate::scenario_facts::ScenarioFacts;
@@ -85,6 +86,9 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
     } else {
         "every invariant held".to_owned()
     };
+    if totals.account.duplicates > 0 {
+        text = format!("{}. {}", duplicates::explain(plan, totals), capitalised(&text));
+    }
     let is_checked = |id| measured.checked.of(id) > 0 && measured.skipped.of(id) == 0;
     let has_seen_every_recovery = measured.recoveries().all(|(_, recovery)| !recovery.is_lower_bound);
     let has_recovered =
