@@ -12,7 +12,9 @@ pub mod keys;
 #[cfg_attr(not(feature = "builtin"), allow(dead_code, reason = "only `judge` uses all of it"))]
 pub mod logs;
 pub mod plan_file;
+pub mod samples;
 pub mod scenario_file;
+pub mod short_runs;
 pub mod small_limits;
 pub mod steady_state;
 pub mod targets;

@@ -3,11 +3,10 @@
 //! The warm-up must cover the time that each cycle takes to fill, and the measured time one period of it. Only
 //! the cycles that a requirement depends on count. The list may be incomplete, so a long run tests the answer.
 
+use crate::input::samples;
 use crate::input::scenario_file::Setting;
 use crate::requirements::column::{Aggregate, Unit};
-use crate::requirements::metrics::Metrics;
-use crate::requirements::requirement::{Check, can_bind};
-use groundhog_reports::internal::simulated;
+use crate::requirements::requirement::Check;
 use groundhog_sim::internal::metrics::UTILISATION;
 use groundhog_sim::internal::plan::cycles::{Cycle, Load, Reach};
 use groundhog_sim::internal::plan::keys::streams::{MAIL, RING};
@@ -25,9 +24,6 @@ const MAX_MESSAGES_TO_SHARPEN: f64 = 20_000.0;
 
 /// The measured time may include the end of a cycle's filling if it is this many times longer than that.
 const DILUTION: u64 = 10;
-
-/// If chance decides which messages fail, a trial is lengthened until its requirements allow this many to do so.
-const MIN_ALLOWED_FAILURES: f64 = 5.0;
 
 const INBOX_MAILS: f64 = 64.0;
 
@@ -64,7 +60,7 @@ impl Lengths {
     }
 
     /// These lengths, raised until they cover `cycle` for `check`.
-    fn covering(self, cycle: &Cycle, check: &Check, scenario: &Scenario) -> Self {
+    pub(super) fn covering(self, cycle: &Cycle, check: &Check, scenario: &Scenario) -> Self {
         let fill_ms = whole_ms(cycle.fill_s);
         let mut period_ms = whole_ms(cycle.period_s);
         if check.column.aggregate == Aggregate::Peak && follows(&check.column.name, cycle) {
@@ -88,7 +84,7 @@ impl Lengths {
     }
 
     /// The settings that turn `before` into these lengths.
-    fn settings(self, before: Self) -> Vec<Setting> {
+    pub(super) fn settings(self, before: Self) -> Vec<Setting> {
         let changes = [
             (&TRAFFIC.warmup_ms, before.warmup_ms, self.warmup_ms),
             (&TRAFFIC.duration_ms, before.duration_ms, self.duration_ms),
@@ -97,7 +93,7 @@ impl Lengths {
         changed.map(|(key, _, after)| setting(key, after.cast_signed())).collect()
     }
 
-    fn is_affordable(self, load: &Load<'_>, max_messages: f64) -> bool {
+    pub(super) fn is_affordable(self, load: &Load<'_>, max_messages: f64) -> bool {
         self.whole_ms() / 1e3 * load.rate_per_s <= max_messages
             && self.warmup_ms <= TRAFFIC.warmup_ms.range.end().unsigned_abs()
             && self.duration_ms <= TRAFFIC.duration_ms.range.end().unsigned_abs()
@@ -116,23 +112,23 @@ pub fn without_late_end(check: &Check, scenario: &Scenario) -> Check {
 }
 
 /// The cycles that can refuse messages, and that one play of a log is too short for.
-fn cycles_beyond_play(scenario: &Scenario, play_ms: u64) -> Vec<Cycle> {
+pub(super) fn cycles_beyond_play(scenario: &Scenario, play_ms: u64) -> Vec<Cycle> {
     let mut cycles = Load::of(scenario).cycles();
     cycles.retain(|cycle| cycle.reach == Reach::Everything && whole_ms(cycle.fill_s) > play_ms);
     cycles
 }
 
 /// Rounds up, but not for the last bits of a division.
-fn whole_ms(seconds: f64) -> u64 {
+pub(super) fn whole_ms(seconds: f64) -> u64 {
     (seconds * 1e3 - 1e-6).ceil() as u64
 }
 
-fn setting(key: &Key, value: i64) -> Setting {
+pub(super) fn setting(key: &Key, value: i64) -> Setting {
     Setting { key: key.path.to_owned(), value: key.format(value) }
 }
 
 /// Whether `metric` is one of the cycle's own, or a column of one.
-fn follows(metric: &str, cycle: &Cycle) -> bool {
+pub(super) fn follows(metric: &str, cycle: &Cycle) -> bool {
     cycle.metrics.contains(&metric.split('.').next().unwrap_or(metric))
 }
 
@@ -149,12 +145,12 @@ fn depends_on(check: &Check, cycle: &Cycle) -> bool {
 }
 
 /// Whether `check` can pass wrongly in a run that does not cover `cycle`.
-fn is_at_risk(check: &Check, cycle: &Cycle) -> bool {
+pub(super) fn is_at_risk(check: &Check, cycle: &Cycle) -> bool {
     depends_on(check, cycle) && (!cycle.is_pessimistic || follows(&check.column.name, cycle))
 }
 
 /// The setting that a cycle without steady traffic still needs.
-fn missing_own_length(cycle: &Cycle, load: &Load<'_>) -> Option<Setting> {
+pub(super) fn missing_own_length(cycle: &Cycle, load: &Load<'_>) -> Option<Setting> {
     let (key, length) = cycle.own_length?;
     (load.lowest(key) < length as f64).then(|| setting(key, length))
 }
@@ -185,6 +181,26 @@ pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'st
     slowest.filter(|(_, fill_ms)| *fill_ms > last_start_ms.max(Lengths::of(&load).warmup_ms))
 }
 
+/// The periods that turn each count of several faults or bursts per run into a rate. A longer run must repeat them, or
+/// it would lower their rate. A single occurrence has no rate.
+pub fn periods(scenario: &Scenario) -> Vec<(&'static Key, i64)> {
+    let load = Load::of(scenario);
+    let duration_ms = load.value(&TRAFFIC.duration_ms) as i64;
+    let whole_ms = duration_ms + load.value(&TRAFFIC.warmup_ms) as i64;
+    let mut counts = Series::all(scenario);
+    counts.retain(|series| series.period_ms().is_none() && series.is_repeated());
+    // The series of a section share one period, so the shorter one of a placed series comes first.
+    counts.sort_by_key(|series| !series.is_placed());
+    let mut periods: Vec<(&Key, i64)> = Vec::new();
+    for series in counts {
+        let key = series.period_key();
+        if periods.iter().all(|(known, _)| known.path != key.path) {
+            periods.push((key, if series.is_placed() { duration_ms } else { whole_ms }));
+        }
+    }
+    periods
+}
+
 /// What makes a run long enough.
 #[derive(Clone, Default)]
 pub struct Lengthening {
@@ -196,7 +212,7 @@ pub struct Lengthening {
 /// The shortest measured time in which random messages can show that the required shares hold.
 pub fn duration_for_shares_ms(load: &Load<'_>, checks: &[Check]) -> Option<u64> {
     let shares = checks.iter().filter_map(Check::allowed_percent).filter(|percent| *percent > 0.0);
-    let messages = MIN_ALLOWED_FAILURES * 100.0 / shares.reduce(f64::min)?;
+    let messages = samples::needed_messages(shares.reduce(f64::min)?);
     (load.rate_per_s > 0.0).then(|| whole_ms(messages / load.rate_per_s))
 }
 
@@ -331,80 +347,4 @@ fn cover_cycles(
     }
     names.dedup();
     (lengths, names)
-}
-
-/// The load of some runs. The rate of a closed loop is the one that they measured.
-fn measured_load<'a>(scenario: &'a Scenario, metrics: &Metrics) -> Load<'a> {
-    let mut load = Load::of(scenario);
-    if load.value(&TRAFFIC.in_flight) > 0.0
-        && let Some(offered) = metrics.offered_per_s
-    {
-        load.rate_per_s = offered;
-    }
-    load
-}
-
-/// Why runs of ordinary length that met the requirements may not show the steady state, as a clause with a remedy.
-pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
-    uncovered_cycles(scenario, checks, metrics).or_else(|| {
-        // A long fault, or a log that ends at its peak, also raises a gauge throughout the measured time.
-        if Load::of(scenario).is_log() || !Series::all(scenario).is_empty() || has_script(scenario) {
-            return None;
-        }
-        // If a stated cycle explains the rise, covering that cycle is enough.
-        let cycles = measured_load(scenario, metrics).cycles();
-        let is_unexplained = |gauge: &&str| !cycles.iter().any(|cycle| follows(gauge, cycle));
-        let gauge = filling_gauges(checks, metrics).find(is_unexplained)?;
-        Some(format!("{gauge} is still rising at the end; raise {}", TRAFFIC.warmup_ms.path))
-    })
-}
-
-/// The stated cycles that the runs of a scenario are too short for, as a clause with a remedy.
-pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
-    let load = &measured_load(scenario, metrics);
-    let given = Lengths::of(load);
-    if let Some(log) = scenario.log.as_ref() {
-        let play_ms = log.length_us / 1_000;
-        let before_last_play_ms = given.whole_ms() as u64 - play_ms;
-        let cycle = *cycles_beyond_play(scenario, play_ms)
-            .iter()
-            .find(|cycle| whole_ms(cycle.fill_s) > before_last_play_ms)?;
-        let time = simulated(whole_ms(cycle.fill_s));
-        return Some(format!("{} takes {time}; leave out {}", cycle.name, TRAFFIC.warmup_ms.path));
-    }
-    let mut needed = given;
-    let mut settings = Vec::new();
-    let mut descriptions = Vec::new();
-    let checks = Vec::from_iter(checks.iter().map(|check| without_late_end(check, scenario)));
-    for cycle in load.cycles() {
-        for check in checks.iter().filter(|check| is_at_risk(check, &cycle)) {
-            let covering = given.covering(&cycle, check, load.scenario());
-            if covering != given {
-                needed.warmup_ms = needed.warmup_ms.max(covering.warmup_ms);
-                needed.duration_ms = needed.duration_ms.max(covering.duration_ms);
-                let time = simulated(whole_ms(cycle.fill_s.max(cycle.period_s)));
-                descriptions.push(format!("{} takes {time}", cycle.name));
-            }
-        }
-        if let Some(setting) = missing_own_length(&cycle, load) {
-            settings.push(setting);
-            descriptions.push(format!("{} takes longer", cycle.name));
-        }
-    }
-    descriptions.dedup();
-    settings.extend(needed.settings(given));
-    let settings = Vec::from_iter(settings.iter().map(|Setting { key, value }| format!("{key}={value}")));
-    let moves_script = has_script(scenario) && needed.warmup_ms > given.warmup_ms;
-    let script_advice = if moves_script { ", and move the script after the warm-up" } else { "" };
-    (!settings.is_empty())
-        .then(|| format!("{}; set {}{script_advice}", descriptions.join(", and "), settings.join(" and ")))
-}
-
-/// The gauges that rose throughout the measured time, and can make a requirement fail if they go on.
-pub fn filling_gauges(checks: &[Check], metrics: &Metrics) -> impl Iterator<Item = &'static str> {
-    metrics.rising.iter().copied().filter(move |gauge| {
-        let has_limit = metrics.use_of(gauge).is_some_and(|used| used.limit > 0);
-        let is_required = checks.iter().any(|check| check.column.name == *gauge);
-        (has_limit || is_required) && can_bind(gauge, checks)
-    })
 }

@@ -127,6 +127,7 @@ impl Arguments {
             }
             target.note_unchecked_requirements(&self.require);
             target.check_requirements(if is_single_run { &self.require } else { &[] });
+            target.requirements.of_command_line.clone_from(&self.require);
             target.scoped_metrics = Requirement::scoped_metrics(&self.require);
             target.confirmed_kinds = Requirement::kinds_to_confirm(&self.require);
             target.finds_bottleneck = is_single_run;

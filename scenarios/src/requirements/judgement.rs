@@ -39,15 +39,13 @@ impl std::fmt::Display for Judgement {
 /// Judges each requirement for one seed. An error says that the seed has no such metric, or not in that unit.
 pub fn judge_seed(
     requirements: &[Requirement],
-    totals: &Totals,
-    scoped: &[ScopedTotal],
-    find_doubt: impl Fn(&Check, &Metrics) -> Option<String>,
+    metrics: &Metrics,
+    find_doubt: impl Fn(&Check) -> Option<String>,
 ) -> Vec<Result<Judgement, String>> {
-    let metrics = Metrics::with_scoped(totals, scoped);
     let is_absent =
-        |metric: &Selector| metrics.get(&metric.name).is_none() && metric.may_appear_later(&[&metrics]);
-    let judge = |requirement: &Requirement| match requirement.resolve(&[&metrics]) {
-        Ok(check) => Ok(Judgement::of(&check, &metrics, 1).unless(|| find_doubt(&check, &metrics))),
+        |metric: &Selector| metrics.get(&metric.name).is_none() && metric.may_appear_later(&[metrics]);
+    let judge = |requirement: &Requirement| match requirement.resolve(&[metrics]) {
+        Ok(check) => Ok(Judgement::of(&check, metrics, 1).unless(|| find_doubt(&check))),
         Err(_) if is_absent(&requirement.metric) => Ok(Judgement::of_absent(requirement)),
         Err(why) => Err(why),
     };
@@ -161,7 +159,7 @@ impl WorstSeeds {
             return;
         }
         self.0.resize(requirements.len(), None);
-        let judgements = judge_seed(requirements, totals, scoped, |_, _| None);
+        let judgements = judge_seed(requirements, &Metrics::with_scoped(totals, scoped), |_| None);
         for ((requirement, judgement), worst) in requirements.iter().zip(judgements).zip(&mut self.0) {
             // Only all seeds together can show that a metric is unknown or has nothing to measure.
             let Ok(judgement @ Judgement { value: Some(_), .. }) = judgement else { continue };

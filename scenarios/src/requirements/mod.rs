@@ -5,5 +5,6 @@ pub mod judgement;
 pub mod metrics;
 pub mod requirement;
 pub mod scope;
+pub mod share;
 #[cfg(test)]
 mod tests;

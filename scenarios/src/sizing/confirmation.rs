@@ -6,7 +6,7 @@
 
 use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
-use crate::input::steady_state::{Lengths, has_script};
+use crate::input::steady_state::{Lengths, has_script, periods};
 use crate::requirements::column::Unit;
 use crate::requirements::requirement::Check;
 use crate::sizing::batches::{Batch, WARMUPS_FOR_BATCHES};
@@ -39,30 +39,6 @@ pub fn has_flat_traffic(scenario: &Scenario) -> bool {
 /// time.
 fn has_counts_per_run(scenario: &Scenario) -> bool {
     has_script(scenario) || Series::all(scenario).iter().any(|series| series.period_ms().is_none())
-}
-
-/// Whether a series has several occurrences per run. A longer run must repeat them, or it would lower their
-/// rate. A single occurrence has no rate.
-fn is_repeated_count(series: &Series<'_>) -> bool {
-    series.period_ms().is_none() && series.is_repeated()
-}
-
-/// The periods that turn each repeated count into a rate.
-pub fn periods(scenario: &Scenario) -> Vec<(&'static Key, i64)> {
-    let duration_ms = max_value(scenario, TRAFFIC.duration_ms.path);
-    let whole_ms = duration_ms + max_value(scenario, TRAFFIC.warmup_ms.path);
-    let mut counts = Series::all(scenario);
-    counts.retain(is_repeated_count);
-    // The series of a section share one period, so the shorter one of a placed series comes first.
-    counts.sort_by_key(|series| !series.is_placed());
-    let mut periods: Vec<(&Key, i64)> = Vec::new();
-    for series in counts {
-        let key = series.period_key();
-        if periods.iter().all(|(known, _)| known.path != key.path) {
-            periods.push((key, if series.is_placed() { duration_ms } else { whole_ms }));
-        }
-    }
-    periods
 }
 
 /// The settings that keep the rate of faults and bursts, if they do not fit into the measured time.

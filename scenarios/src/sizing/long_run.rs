@@ -1,10 +1,10 @@
 //! Stretches a trial into the *long run*, which tests an answer for long enough to meet cycles that its
 //! protection does not state.
 
-use super::confirmation::{has_flat_traffic, periods, settings_for};
+use super::confirmation::{has_flat_traffic, settings_for};
 use super::experiment::{key_of, max_value};
 use crate::input::scenario_file::Setting;
-use crate::input::steady_state::{self, Lengths};
+use crate::input::steady_state::{self, Lengths, periods};
 use crate::requirements::requirement::Check;
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::TRAFFIC;

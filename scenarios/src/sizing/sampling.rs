@@ -1,6 +1,7 @@
 //! Finds what differs between the seeds of a scenario, and applies `--seeds` and `--confirm-seeds`.
 
 use super::experiment::{keyword_value, max_value};
+use crate::input::samples::has_chance_per_message;
 use crate::sizing::search::Phase;
 use crate::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
@@ -38,13 +39,6 @@ impl Randomness {
         let series = Series::all(scenario);
         let script = &scenario.script;
         let has_scripted_fault = script.entries.iter().any(|entry| !matches!(entry.kind.role, Role::Action));
-        // Whether a key is a chance for each message, such as `links.loss_per_mille`.
-        let is_probability = |(path, draw): (&&str, &Draw)| {
-            // In these sections, a `_per_mille` key is the fraction of the nodes that are affected.
-            let is_share_of_nodes = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
-            let is_never_or_always = matches!(draw, Draw::Fixed(0 | 1_000));
-            path.ends_with("_per_mille") && !is_share_of_nodes && !is_never_or_always
-        };
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
         let is_random = |flow: &Load<'_>| flow.is_poisson() || flow.value(&TRAFFIC.jitter_us) > 0.0;
@@ -62,7 +56,7 @@ impl Randomness {
         };
         let has_sampled_keys =
             || script.is_sampled() || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
-        let has_random_traffic = has_random_timing || scenario.draws.iter().any(is_probability);
+        let has_random_traffic = has_random_timing || has_chance_per_message(scenario);
         Self {
             per_message: has_random_traffic || script.has_kind("link-loss"),
             has_random_traffic,

@@ -184,7 +184,7 @@ fn a_value_that_only_outlasts_the_long_run_is_no_answer() {
 #[test]
 fn losses_of_the_warm_up_count() {
     // The traffic starts while the nodes still open their stores.
-    let settings = "traffic.start_ms=0 traffic.senders=1 traffic.rate_per_s=5 traffic.duration_ms=1s machines.flush_directory_us=50ms";
+    let settings = "traffic.start_ms=0 traffic.senders=1 traffic.rate_per_s=5 traffic.duration_ms=2s machines.flush_directory_us=50ms";
     for requirement in ["undelivered==0", "delivered>=99%", "p99<1h"] {
         run(&format!("run steady-guard --require {requirement}"), settings, exit::METRIC_MISSED);
     }
@@ -195,7 +195,7 @@ fn losses_of_the_warm_up_count() {
 fn a_reason_to_refuse_that_applies_to_every_value_is_given_before_any_trial() {
     for (question, settings, reason) in [
         (
-            "steady-registry --vary registry.max_entries=1M..2M",
+            "steady-registry --vary registry.max_entries=100k..200k",
             "traffic.senders=1 traffic.rate_per_s=250 traffic.duration_ms=1 traffic.warmup_ms=0",
             "the expiry of ids takes 30.0 minutes; set traffic.warmup_ms=1801400",
         ),
@@ -262,7 +262,11 @@ fn a_gauge_that_still_rises_gives_no_answer() {
 #[test]
 fn run_does_not_judge_a_requirement_that_may_not_last() {
     let command = "run steady-registry --require refused==0";
-    let short = single_spaced(&stdout(&run(command, "traffic.duration_ms=1s", exit::INCOMPLETE)));
+    let short = single_spaced(&stdout(&run(
+        command,
+        "traffic.duration_ms=1s registry.max_entries=9000",
+        exit::INCOMPLETE,
+    )));
     assert!(short.contains("before the steady state"), "{short}");
     run(command, "traffic.duration_ms=1s registry.valid_for_s=2", exit::SUCCESS);
 }

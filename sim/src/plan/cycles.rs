@@ -5,6 +5,8 @@
 //! from them. The times are estimates, and no run reads them.
 
 use super::keys::{LINKS, TRAFFIC};
+use super::script::{NodeName, Role};
+use super::series::Series;
 use super::traffic::FlowKeys;
 use super::{Key, Notation, Scenario, traffic};
 
@@ -36,6 +38,10 @@ pub struct Cycle {
     pub metrics: &'static [&'static str],
     /// Whether a run that is too short can only make other metrics look worse.
     pub is_pessimistic: bool,
+    /// An upper bound on the fraction of the messages that it refuses or delays in the steady state.
+    pub harmed_share: f64,
+    /// Whether it starts again when the receiver crashes.
+    pub restarts_at_crash: bool,
     /// If other keys than `[traffic]` drive it: the key for their length, and the lowest value that covers it.
     pub own_length: Option<(&'static Key, i64)>,
 }
@@ -50,10 +56,15 @@ impl Cycle {
             reach: Reach::Everything,
             metrics,
             is_pessimistic: false,
+            harmed_share: 1.0,
+            restarts_at_crash: false,
             own_length: None,
         }
     }
 }
+
+/// Senders choose among the spokes at random, so one spoke can get this many times its even share of a flow.
+const UNEVEN_SPOKES: f64 = 4.0;
 
 /// The steady traffic of a scenario. A key that differs between seeds counts with its highest value.
 #[derive(Clone, Copy, Debug)]
@@ -115,6 +126,65 @@ impl<'a> Load<'a> {
         self.senders as f64
     }
 
+    /// The messages per second that all flows together bring to the busiest receiver.
+    pub(crate) fn receiver_rate_per_s(&self) -> f64 {
+        let rate_per_s = |flow: FlowKeys<'_>| flow.highest_rate() as f64 / Notation::ONE as f64;
+        self.sum_at_receiver(rate_per_s).unwrap_or(self.rate_per_s)
+    }
+
+    /// The senders of the busiest receiver. A node counts once for each of its flows.
+    pub(crate) fn receiver_senders(&self) -> f64 {
+        self.sum_at_receiver(|flow| flow.most_ends()[0] as f64).unwrap_or_else(|| self.senders())
+    }
+
+    /// Adds up the busiest receiver's part of an `amount` of each flow. `None` if the scenario lists no flows.
+    fn sum_at_receiver(&self, amount: impl Fn(FlowKeys<'_>) -> f64) -> Option<f64> {
+        if self.scenario.flows.is_empty() {
+            return None;
+        }
+        let mut at_hub = 0.0;
+        let mut at_spoke = 0.0;
+        for (flow, keys) in self.scenario.flows.iter().zip(FlowKeys::all(self.scenario)) {
+            let [senders, receivers] = keys.most_ends().map(|nodes| nodes as f64);
+            let share = match (&flow.from[..], &flow.to[..]) {
+                ([NodeName::Spokes], [NodeName::Hubs]) => (senders / receivers).ceil() / senders,
+                ([NodeName::Hubs | NodeName::Spokes], [NodeName::Spokes]) => {
+                    (UNEVEN_SPOKES / receivers).min(1.0)
+                }
+                _ => 1.0,
+            };
+            if flow.to != [NodeName::Spokes] {
+                at_hub += share * amount(keys);
+            }
+            if flow.to != [NodeName::Hubs] {
+                at_spoke += share * amount(keys);
+            }
+        }
+        Some(f64::max(at_hub, at_spoke))
+    }
+
+    /// The messages per second from one sender to one receiver, in all flows with the ends and the class of this one.
+    pub(crate) fn stream_rate_per_s(&self) -> f64 {
+        let mut flows = self.by_flow();
+        flows.retain(|other| other.flow.listed() == self.flow.listed());
+        flows.iter().map(|flow| flow.rate_per_s / flow.senders()).sum()
+    }
+
+    /// Whether bursts, floods or a script add messages to the steady ones.
+    pub(crate) fn has_other_messages(&self) -> bool {
+        let is_action = |role: &Role| matches!(role, Role::Action);
+        Series::all(self.scenario).iter().any(Series::sends_messages)
+            || self.scenario.script.entries.iter().any(|entry| is_action(&entry.kind.role))
+    }
+
+    /// Whether an attacker opens streams beside the steady ones.
+    #[cfg(feature = "streams")]
+    pub(crate) fn is_flooded(&self) -> bool {
+        let is_flood =
+            |series: &Series<'_>| series.key().path == super::keys::streams::ADVERSARIES.flood_waves.path;
+        Series::all(self.scenario).iter().any(is_flood) || self.scenario.script.has_kind("flood")
+    }
+
     /// The mean time between two messages of one sender.
     pub(crate) fn sender_interval_s(&self) -> f64 {
         self.senders() / self.rate_per_s
@@ -172,6 +242,15 @@ impl<'a> Load<'a> {
             is_pessimistic: true,
             ..Cycle::new("the renewal of leases", &[])
         }
+    }
+
+    /// An upper bound on the fraction of the messages that a token bucket refuses in the steady state.
+    pub(crate) fn bucket_loss(&self, rate_per_s: f64, refill_per_s: f64, burst: f64) -> f64 {
+        if self.has_other_messages() {
+            return 1.0;
+        }
+        // Random arrivals also lose the tokens that come while the bucket is full.
+        ((1.0 - refill_per_s / rate_per_s).max(0.0) + burst.recip()).min(1.0)
     }
 
     /// How long it takes until a token bucket, which starts full, has its steady level. The arguments count

@@ -28,6 +28,11 @@ impl Stalls {
         Self(pairs_us.iter().map(span).collect())
     }
 
+    /// The length of the longest stall, or 0 if there is none.
+    pub fn longest_ns(&self) -> u64 {
+        self.0.iter().map(|[start_ns, end_ns]| end_ns - start_ns).max().unwrap_or(0)
+    }
+
     pub(super) fn check(&self) -> Result<(), PlanError> {
         let mut previous_end_ns = 0;
         for &[start_ns, end_ns] in &self.0 {

@@ -40,6 +40,8 @@ pub struct FileRequirements {
     pub of_question: Vec<Requirement>,
     /// Those of a built-in scenario whose settings the user has changed.
     pub waived: Vec<Requirement>,
+    /// Those that `--require` adds to the file's.
+    pub of_command_line: Vec<Requirement>,
 }
 
 impl FileRequirements {
@@ -64,6 +66,7 @@ impl FileRequirements {
         Ok(Self {
             of_each_seed: of_each_seed.unwrap_or_default(),
             waived: Vec::new(),
+            of_command_line: Vec::new(),
             of_question: Question::read(reader)?.require,
         })
     }

@@ -1,7 +1,8 @@
 //! Decides which seeds of a target must meet the requirements of its file, and whether they can show that.
 
 use super::Target;
-use crate::input::{invented_senders, steady_state, traffic_log};
+use crate::input::samples::Samples;
+use crate::input::{invented_senders, short_runs, steady_state, traffic_log};
 use crate::process::print::text;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
@@ -72,8 +73,19 @@ impl Target {
         if check.column.has_fixed_period() {
             return None;
         }
-        let doubt = steady_state::doubt(scenario, from_ref(&check), metrics)?;
+        short_runs::doubt(scenario, from_ref(&check), metrics)?;
+        // One remedy must serve all requirements, or following each would undo the other.
+        let others = self.requirements.of_each_seed.iter().chain(&self.requirements.of_command_line);
+        let mut checks = Vec::from_iter(others.filter_map(|other| other.resolve(&[metrics]).ok()));
+        checks.push(check);
+        let doubt = short_runs::doubt(scenario, &checks, metrics)?;
         Some(format!("the run ends before the steady state, because {doubt}"))
+    }
+
+    /// The messages behind `check` in runs with these metrics, if it needs a number of them.
+    pub fn samples(&self, check: &Check, metrics: &Metrics) -> Option<Samples> {
+        let scenario = self.as_scenario()?;
+        Samples::of(scenario, &steady_state::without_late_end(check, scenario), metrics)
     }
 
     pub fn is_swarm_seed(&self, seed: u64) -> bool {

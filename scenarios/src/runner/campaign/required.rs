@@ -1,7 +1,9 @@
 //! Judges each seed by the requirements of its scenario, and keeps the worst one.
 
+use crate::input::samples::Samples;
 use crate::input::targets::Target;
 use crate::requirements::judgement::judge_seed;
+use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Requirement;
 use crate::runner::recording::Recording;
 use groundhog_reports::Totals;
@@ -16,6 +18,9 @@ use std::collections::BTreeMap;
 pub struct JudgedSeeds {
     pub counts: BTreeMap<Standing, u64>,
     pub worst: JudgedSeed,
+    /// Of all these seeds together, if the requirement needs a number of messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub samples: Option<Samples>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -56,8 +61,8 @@ impl Required {
             scoped.push(metric.measure(plan, messages, outcome.covered));
         }
         let totals = Totals::of_run(plan, outcome, /* failed_determinism_check */ false);
-        let judgements =
-            judge_seed(requirements, &totals, &scoped, |check, metrics| target.doubt(check, metrics));
+        let metrics = Metrics::with_scoped(&totals, &scoped);
+        let judgements = judge_seed(requirements, &metrics, |check| target.doubt(check, &metrics));
         for (requirement, judgement) in requirements.iter().zip(judgements) {
             let standing = match &judgement {
                 Ok(judgement) if judgement.standing == Standing::Missed && is_known(&requirement.text) => {
@@ -77,9 +82,10 @@ impl Required {
                 observed,
                 is_of_baseline: false,
             };
-            required
-                .0
-                .insert(requirement.text.clone(), JudgedSeeds { counts: [(standing, 1)].into(), worst });
+            let samples =
+                requirement.resolve(&[&metrics]).ok().and_then(|check| target.samples(&check, &metrics));
+            let seeds = JudgedSeeds { counts: [(standing, 1)].into(), worst, samples };
+            required.0.insert(requirement.text.clone(), seeds);
         }
         required
     }
@@ -98,6 +104,7 @@ impl Required {
             for (standing, count) in other.counts {
                 *seeds.counts.entry(standing).or_default() += count;
             }
+            seeds.samples = seeds.samples.into_iter().chain(other.samples).reduce(Samples::merged);
             let rank =
                 |judged: &JudgedSeed| (judged.standing, judged.badness, std::cmp::Reverse(judged.seed));
             if rank(&other.worst) > rank(&seeds.worst) {

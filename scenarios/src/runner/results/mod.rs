@@ -173,7 +173,9 @@ impl<'a> Results<'a> {
     }
 
     pub fn scenario_requirements(&self) -> ScenarioRequirements<'_> {
-        ScenarioRequirements::new(&self.seeds, self.is_nightly())
+        let has_all_seeds =
+            self.shard_set.as_ref().is_none_or(|set| set.shards.len() == set.shard_count as usize);
+        ScenarioRequirements::new(&self.seeds, self.is_nightly(), has_all_seeds)
     }
 
     /// The failed runs among the seeds and the random settings.

@@ -67,7 +67,9 @@ pub fn check(results: &Results<'_>, requirements: &[Requirement]) -> Vec<String>
             {
                 judgement.standing = judgement.standing.max(worst.standing);
             }
-            let judgement = judgement.unless(|| target.doubt(&check, metrics));
+            let judgement = judgement
+                .unless(|| target.doubt(&check, metrics))
+                .unless(|| target.samples(&check, metrics)?.doubt(seeds));
             let mut standing = judgement.standing;
             let mut observed = judgement.to_string();
             if let Some(test) =

@@ -18,20 +18,25 @@ struct Row {
     text: String,
     /// `None` if no seed was judged.
     seeds: Option<JudgedSeeds>,
+    /// If every seed has met it, but with too few messages in all: a clause with the remedy.
+    doubt: Option<String>,
 }
 
 impl Row {
     fn standing(&self) -> Standing {
-        self.seeds.as_ref().map_or(Standing::NotJudged, |seeds| seeds.worst.standing)
+        match &self.seeds {
+            Some(seeds) if self.doubt.is_none() => seeds.worst.standing,
+            _ => Standing::NotJudged,
+        }
     }
 
     fn describe(&self) -> String {
-        let Some(JudgedSeeds { counts, worst }) = &self.seeds else {
+        let Some(JudgedSeeds { counts, worst, .. }) = &self.seeds else {
             return "not judged, because random settings changed every seed; leave them out, or set 'require=[]'".to_owned();
         };
         let JudgedSeed { standing, seed, observed, .. } = worst;
         let judged = counted(counts.values().sum(), "seed");
-        match standing {
+        let text = match standing {
             Standing::Met if counts[standing] == 1 => observed.clone(),
             Standing::Met => format!("at worst {observed} in {judged}"),
             Standing::Invalid => observed.clone(),
@@ -39,8 +44,22 @@ impl Row {
             Standing::Known | Standing::Missed => {
                 format!("{observed} in seed {seed}; missed in {} of {judged}", count(counts[standing]))
             }
+        };
+        match &self.doubt {
+            Some(doubt) => format!("{text}, but not judged: {doubt}"),
+            None => text,
         }
     }
+}
+
+fn too_few_samples(seeds: &JudgedSeeds, is_nightly: bool) -> Option<String> {
+    let samples = seeds.samples.filter(|_| seeds.worst.standing == Standing::Met)?;
+    if is_nightly {
+        // Only some of its seeds run as the scenario is written.
+        let growth = samples.growth().ceil();
+        return Some(format!("{}; make traffic.duration_ms {growth} times as long", samples.shortage()?));
+    }
+    samples.doubt(seeds.counts.values().sum())
 }
 
 /// The requirements of the targets that have run a seed.
@@ -51,7 +70,8 @@ pub struct ScenarioRequirements<'r> {
 }
 
 impl<'r> ScenarioRequirements<'r> {
-    pub(super) fn new(seeds: &'r SeedResults<'r>, is_nightly: bool) -> Self {
+    /// `has_all_seeds` is false for some of the shards of a nightly run.
+    pub(super) fn new(seeds: &'r SeedResults<'r>, is_nightly: bool, has_all_seeds: bool) -> Self {
         let mut rows = Vec::new();
         for (index, (target, results)) in seeds.targets.iter().zip(&seeds.tally().by_target).enumerate() {
             if target.checks_requirements && results.totals.seeds > 0 {
@@ -59,7 +79,11 @@ impl<'r> ScenarioRequirements<'r> {
                     let seeds = results.required.0.get(&requirement.text).cloned();
                     // A violation has its own failure, and in a nightly run the first seed judges it, in whichever shard.
                     if seeds.is_some() || (results.totals.passed > 0 && !is_nightly) {
-                        rows.push(Row { target: index, text: requirement.text.clone(), seeds });
+                        let doubt = match &seeds {
+                            Some(seeds) if has_all_seeds => too_few_samples(seeds, is_nightly),
+                            _ => None,
+                        };
+                        rows.push(Row { target: index, text: requirement.text.clone(), seeds, doubt });
                     }
                 }
             }

@@ -23,9 +23,9 @@ pub use fit::fitted_duration_us;
 pub(crate) use fit::{fitting_spreads_counts, longest_us};
 pub(crate) use limits::conflict;
 
-use super::keys::NETWORK;
 use super::keys::properties::{DurationPart, Subject};
 use super::keys::streams::ADVERSARIES;
+use super::keys::{CRASHES, NETWORK};
 use super::scenario::COUNT;
 use super::{Key, Scenario};
 use keys::{SeriesKeys, Target};
@@ -95,6 +95,27 @@ impl<'a> Series<'a> {
     /// Whether an occurrence is a replay, which costs no more than a message.
     pub fn is_replay(&self) -> bool {
         self.count_key.kind.as_ref().is_some_and(|kind| kind.id == "replays")
+    }
+
+    /// Whether an occurrence is a burst or a flood of new messages.
+    pub(crate) fn sends_messages(&self) -> bool {
+        let is_load =
+            ["load.", "adversaries."].iter().any(|section| self.count_key.path.starts_with(section));
+        is_load && !self.is_replay()
+    }
+
+    /// If it crashes the only receiver of steady traffic again and again: the longest time between two crashes, in
+    /// milliseconds. `measured_ms` is the length of the measured time.
+    pub fn receiver_crash_interval_ms(&self, measured_ms: u64) -> Option<u64> {
+        let crashes_receiver = self.count_key.path == CRASHES.at_time.path
+            && self.scenario.flows.is_empty()
+            && matches!(self.target(), Target::Auto | Target::Receiver);
+        let (fewest, _) = self.scenario.distribution(self.count_key).bounds();
+        let fewest = self.scenario.for_nodes(fewest.max(0).cast_unsigned());
+        let recurs = fewest > u64::from(self.period_ms().is_none());
+        // Independent crashes leave gaps of any length.
+        (crashes_receiver && recurs && !self.is_poisson())
+            .then(|| self.period_ms().unwrap_or(measured_ms) / fewest)
     }
 
     /// The highest number of occurrences per millisecond, or 0 if the count is per run.

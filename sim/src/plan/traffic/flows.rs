@@ -139,6 +139,11 @@ impl<'a> FlowKeys<'a> {
         (0..scenario.flows.len()).map(|index| Self { scenario, index: Some(index) }).collect()
     }
 
+    /// Its entry of `traffic.flows`.
+    pub(crate) fn listed(&self) -> Option<&'a Flow> {
+        self.index.map(|index| &self.scenario.flows[index])
+    }
+
     /// The flow's own key if it sets one, and otherwise `shared`.
     pub fn key<'k>(&self, shared: &'k Key) -> &'k Key {
         let is_of_flow = FLOW_KEYS.iter().any(|key| key.path == shared.path);
@@ -155,7 +160,7 @@ impl<'a> FlowKeys<'a> {
 
     /// The most senders and receivers in any seed.
     pub(crate) fn most_ends(&self) -> [u64; 2] {
-        match self.index.map(|index| &self.scenario.flows[index]) {
+        match self.listed() {
             Some(flow) => [&flow.from, &flow.to].map(|names| most_nodes(names, self.scenario)),
             None => [self.highest(&TRAFFIC.senders), 1],
         }

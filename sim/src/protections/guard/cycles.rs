@@ -15,12 +15,15 @@ const ROOM_PER_PEER_BYTES: f64 = 1_024.0;
 /// An upper bound on the blocks for the journal's marker, its fence and rounding.
 const OTHER_BLOCKS: f64 = 8.0;
 
+/// A compaction delays at most the messages of this many commits.
+const COMMITS_PER_COMPACTION: f64 = 10.0;
+
 pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     if load.rate_per_s <= 0.0 {
         return Vec::new();
     }
     let idle_s = (load.value(&GUARD.max_peer_age_ms) + CLEANUP_MS as f64) / 1e3;
-    let may_fill = load.senders() > load.lowest(&GUARD.max_peers);
+    let may_fill = load.receiver_senders() > load.lowest(&GUARD.max_peers);
     let mut cycles = vec![
         load.lease_renewal(&GUARD.lease_length),
         load.sender_table(&["peers", "footprint", "recovery"], idle_s, may_fill),
@@ -55,6 +58,7 @@ fn compaction(load: &Load<'_>) -> Cycle {
         // A file with less room can then alternate with one that has all of it.
         Cycle { fill_s: period_s, period_s: 2.0 * period_s, ..cycle }
     } else {
-        Cycle { reach: Reach::Latency, ..cycle }
+        let harmed_share = (COMMITS_PER_COMPACTION * commit_interval_s / period_s).min(1.0);
+        Cycle { reach: Reach::Latency, harmed_share, ..cycle }
     }
 }

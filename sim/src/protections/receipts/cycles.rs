@@ -10,21 +10,29 @@ pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
         return Vec::new();
     }
     let seconds = |key| load.value(key) / 1e3;
-    let introductions_per_s = load.rate_per_s * (1.0 - load.lowest(&RECEIPTS.ordinary_per_mille) / 1e3);
-    let draining_s = load.bucket_fill_s(
-        introductions_per_s,
-        load.value(&RECEIPTS.introductions_per_s),
-        load.value(&RECEIPTS.introduction_burst),
-    );
+    let introduction_share = 1.0 - load.lowest(&RECEIPTS.ordinary_per_mille) / 1e3;
+    let refill_per_s = load.value(&RECEIPTS.introductions_per_s);
+    let burst = load.value(&RECEIPTS.introduction_burst);
+    let fill_s = |rate_per_s: f64| load.bucket_fill_s(rate_per_s * introduction_share, refill_per_s, burst);
+    // All flows to a node share its bucket.
+    let draining_s = fill_s(load.rate_per_s).max(fill_s(load.receiver_rate_per_s()));
     // A dropped introduction is retried, which adds to the load.
     let retries_s = if draining_s > 0.0 || may_time_out(load) { all_attempts_s(load) } else { 0.0 };
     let may_defer =
         load.value(&RECEIPTS.ordinary_per_mille) > 0.0 && load.lowest(&RECEIPTS.introduced) <= 0.0;
     let deferral_s = if may_defer { seconds(&RECEIPTS.deferred_ceiling_ms) } else { 0.0 };
-    let fills = |name, metrics, fill_s| Cycle { fill_s, ..Cycle::new(name, metrics) };
+    let fills =
+        |name, metrics: &'static [&'static str], fill_s| Cycle { fill_s, ..Cycle::new(name, metrics) };
+    let dropped_share =
+        load.bucket_loss(load.receiver_rate_per_s() * introduction_share, refill_per_s, burst);
+    // Each attempt takes a token that another message then lacks.
+    let harmed_share =
+        if may_time_out(load) { 1.0 } else { (dropped_share * load.value(&RECEIPTS.attempts)).min(1.0) };
+    let draining =
+        fills("the draining of the introduction burst", &["introduction-burst"], draining_s + retries_s);
     vec![
-        fills("the retries of a send", &["waits"], retries_s + round_trip_s(load)),
-        fills("the draining of the introduction burst", &["introduction-burst"], draining_s + retries_s),
+        Cycle { harmed_share, ..fills("the retrying of a send", &["waits"], retries_s + round_trip_s(load)) },
+        Cycle { harmed_share, ..draining },
         fills("the deferral of messages", &["deferred"], deferral_s),
         fills("the running time of a handler", &[], seconds(&RECEIPTS.handler_ms)),
     ]

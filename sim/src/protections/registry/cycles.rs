@@ -3,7 +3,11 @@
 use super::SPECIFIED_ENTRIES;
 use super::keys::REGISTRY;
 use crate::plan::cycles::{Cycle, Load, Reach};
+use crate::plan::keys::CLOCKS;
 use crate::plan::series::Series;
+
+/// A count of independent arrivals practically never exceeds its mean by this many standard deviations.
+const DEVIATIONS: f64 = 6.0;
 
 pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     if load.rate_per_s <= 0.0 {
@@ -34,5 +38,24 @@ fn expiry(load: &Load<'_>) -> Cycle {
         || Series::all(load.scenario()).iter().any(|series| series.period_ms().is_some());
     let period_s = if varies { held_s } else { 0.0 };
     let cycle = Cycle::new("the expiry of ids", &["held-ids", "footprint"]);
-    Cycle { fill_s: held_s + submission_s, period_s, ..cycle }
+    let fill_s = held_s + submission_s;
+    let ids = load.receiver_rate_per_s() * (fill_s + clock_difference_s(load));
+    let most_ids = ids + DEVIATIONS * ids.sqrt();
+    let harmed_share =
+        if load.has_other_messages() { 1.0 } else { (1.0 - entries / most_ids).clamp(0.0, 1.0) };
+    Cycle { fill_s, period_s, harmed_share, restarts_at_crash: true, ..cycle }
+}
+
+/// An upper bound on the time by which wrong clocks make a receiver hold an id longer.
+fn clock_difference_s(load: &Load<'_>) -> f64 {
+    let keys = [
+        &CLOCKS.offset_ms,
+        &CLOCKS.step_ms,
+        &CLOCKS.wrong_at_boot_ms,
+        &CLOCKS.snapshot_behind_ms,
+        &CLOCKS.lasts_ms,
+    ];
+    let error_ms: f64 = keys.into_iter().map(|key| load.value(key).max(-load.lowest(key))).sum();
+    // The sender's clock can be ahead while the receiver's is behind.
+    2.0 * error_ms / 1e3
 }

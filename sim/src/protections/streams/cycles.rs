@@ -3,7 +3,8 @@
 use super::model::lifespan::RELAY_INBOX_MAX_MS;
 use crate::plan::cycles::{Cycle, Load, Reach};
 use crate::plan::keys::TRAFFIC;
-use crate::plan::keys::streams::{CONFIG, MAIL};
+use crate::plan::keys::streams::{CONFIG, MAIL, RELAYS};
+use groundhog_engine::streams::slots::SlotLimits;
 
 /// The metrics that grow with the number of streams.
 const TABLE_METRICS: &[&str] =
@@ -39,11 +40,32 @@ pub(super) fn retry_time_s(load: &Load<'_>) -> Option<f64> {
 }
 
 fn stream_table(load: &Load<'_>) -> Cycle {
-    let limits = [&CONFIG.stream_capacity, &CONFIG.slot_floor, &CONFIG.quota_records];
-    let may_fill = limits.iter().any(|limit| load.senders() > load.lowest(limit));
+    let limits = [&CONFIG.stream_capacity, &CONFIG.quota_records];
+    let may_fill =
+        limits.iter().any(|limit| load.receiver_senders() > load.lowest(limit)) || may_fill_slot(load);
     // Steady traffic has the class `application`, whose streams retire only after their mail would have expired.
     let retirement_ms = load.value(&CONFIG.transaction_lifetime_ms) + RELAY_INBOX_MAX_MS as f64;
     load.sender_table(TABLE_METRICS, retirement_ms / 1e3, may_fill)
+}
+
+/// Whether a connection can bring more streams than its floor and the pool admit.
+fn may_fill_slot(load: &Load<'_>) -> bool {
+    let streams = load.receiver_senders();
+    let floor = load.lowest(&CONFIG.slot_floor);
+    if streams > floor && load.is_flooded() {
+        // A flood can fill the pool, and any slot that a sender gets later.
+        return true;
+    }
+    let slots = match load.lowest(&CONFIG.slots) {
+        0.0 => SlotLimits::for_successors(load.lowest(&CONFIG.successors) as u8).slots.into(),
+        slots => slots,
+    };
+    let flows = load.scenario().flows.len() as f64;
+    // The senders of listed flows are among the scenario's nodes, and others are added to them.
+    let peers = f64::from(load.scenario().nodes) + if flows > 0.0 { 0.0 } else { load.senders() };
+    let shares_slots = load.value(&RELAYS.relays) > 0.0 || peers > slots;
+    let streams_of_slot = if shares_slots { streams } else { flows.max(1.0) };
+    streams_of_slot > floor && streams - floor > load.lowest(&CONFIG.slot_pool)
 }
 
 fn replay_windows(load: &Load<'_>) -> Cycle {
@@ -57,14 +79,18 @@ fn replay_windows(load: &Load<'_>) -> Cycle {
 }
 
 fn quota(load: &Load<'_>) -> Cycle {
-    let rate_per_s = load.rate_per_s / load.senders();
-    let fill_s = |refill, burst, tokens_per_message: f64| {
-        let refill_per_s = load.value(refill) / tokens_per_message;
-        load.bucket_fill_s(rate_per_s, refill_per_s, load.value(burst) / tokens_per_message)
-    };
-    let messages_s = fill_s(&CONFIG.quota_messages_per_s, &CONFIG.quota_message_burst, 1.0);
-    let bytes_s =
-        fill_s(&CONFIG.quota_bytes_per_s, &CONFIG.quota_byte_burst, load.value(&TRAFFIC.bytes).max(1.0));
-    let cycle = Cycle::new("the draining of a quota's burst", &["quota-messages", "quota-bytes"]);
-    Cycle { fill_s: messages_s.max(bytes_s), ..cycle }
+    let rate_per_s = load.stream_rate_per_s();
+    let bytes = load.value(&TRAFFIC.bytes).max(1.0);
+    // The refill rate and the burst of each bucket, in messages.
+    let buckets = [
+        (load.value(&CONFIG.quota_messages_per_s), load.value(&CONFIG.quota_message_burst)),
+        (load.value(&CONFIG.quota_bytes_per_s) / bytes, load.value(&CONFIG.quota_byte_burst) / bytes),
+    ];
+    let mut cycle = Cycle::new("the draining of a quota's burst", &["quota-messages", "quota-bytes"]);
+    cycle.harmed_share = 0.0;
+    for (refill_per_s, burst) in buckets {
+        cycle.fill_s = cycle.fill_s.max(load.bucket_fill_s(rate_per_s, refill_per_s, burst));
+        cycle.harmed_share = cycle.harmed_share.max(load.bucket_loss(rate_per_s, refill_per_s, burst));
+    }
+    cycle
 }
