@@ -209,6 +209,10 @@ impl Assessment {
         let measured =
             Self { reading: excess.map(|excess| Reading { excess, noise: 0.0 }), ..Self::certain(holds) };
         match Estimate::new(check, pooled) {
+            // Without a sample, it neither holds nor fails.
+            None if check.value(pooled).is_none() => {
+                Self { is_unsure: true, fails_clearly: false, may_fail: false, ..measured }
+            }
             None => measured,
             Some(estimate) if check.is_worst_case() => measured.as_worst_case(&estimate, samples, method),
             Some(estimate) => {

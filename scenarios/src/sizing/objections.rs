@@ -4,9 +4,9 @@
 use super::confirmation::has_traffic;
 use super::experiment::{Experiment, max_value};
 use super::trials::{SearchTrials, Trial};
-use crate::input::steady_state;
+use crate::input::{short_runs, steady_state};
 use crate::requirements::requirement::Check;
-use crate::sizing::search::Finding;
+use crate::sizing::search::{Boundary, Finding, Support};
 use groundhog_reports::internal::adjustment_lines;
 use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::plan::series::is_fault_key;
@@ -22,6 +22,7 @@ pub fn find(
 ) -> Option<String> {
     let verdicts = finding.decisive();
     if let Some(narrowed) = &search.narrowed
+        && !narrowed.omits_only_zero_load
         && verdicts.boundary().is_none()
     {
         let [low, high] = narrowed.ends.map(|value| experiment.varied.readable(value));
@@ -41,6 +42,7 @@ pub fn find(
         .iter()
         .find_map(|value| unapplied_settings(experiment, search, search.passing_trial(*value)))
         .or_else(|| rare_violation(experiment, search, finding))
+        .or_else(|| unsupported_failure(experiment, checks, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
         .or_else(|| {
             verdicts
@@ -71,7 +73,7 @@ pub fn unapplied_everywhere(
 
 /// Objects before a search if even the longest runs at both `ends` of its range miss a stated cycle.
 pub fn too_short_everywhere(checks: &[Check], ends: &[Trial]) -> Option<String> {
-    let uncovered = |trial: &Trial| steady_state::uncovered_cycles(&trial.scenario, checks, &trial.metrics);
+    let uncovered = |trial: &Trial| short_runs::uncovered_cycles(&trial.scenario, checks, &trial.metrics);
     let doubts: Vec<String> = ends.iter().map(uncovered).collect::<Option<_>>()?;
     Some(format!("the runs would be too short to reach steady state: {}", doubts.first()?))
 }
@@ -91,6 +93,23 @@ fn rare_violation(experiment: &Experiment<'_>, search: &SearchTrials, finding: &
         trial.violating_seeds,
         counted(trial.seeds, "seed")
     ))
+}
+
+/// Objects if the value beyond the answer has only had too few messages to pass, and no value fails clearly.
+fn unsupported_failure(
+    experiment: &Experiment<'_>,
+    checks: &[Check],
+    search: &SearchTrials,
+    finding: &Finding,
+) -> Option<String> {
+    let Boundary { good, bad } = finding.decisive().boundary()?;
+    let trial = search.failing_trial(bad);
+    let is_unsupported = trial.support(checks) != Support::Enough && trial.missing_headroom.is_none();
+    (is_unsupported && !search.trials.iter().any(Trial::fails_clearly)).then(|| {
+        let end = if bad < good { "start" } else { "end" };
+        let [good, bad] = [good, bad].map(|value| experiment.varied.readable(value));
+        format!("{bad} has too few messages to tell, and no value fails; {end} the range at {good}")
+    })
 }
 
 /// Objects if a trial passed with easier settings than were asked for.
@@ -190,14 +209,14 @@ fn too_short(
     value: i64,
 ) -> Option<String> {
     let doubt = if let Some(Trial { scenario, metrics, .. }) = search.long_run(value) {
-        steady_state::uncovered_cycles(scenario, checks, metrics).or_else(|| {
-            let gauge = steady_state::filling_gauges(checks, metrics).next()?;
+        short_runs::uncovered_cycles(scenario, checks, metrics).or_else(|| {
+            let gauge = short_runs::filling_gauges(checks, metrics).next()?;
             let messages = count(metrics.messages as u64);
             Some(format!("{gauge} is still rising after {messages} messages; raise --long-run"))
         })
     } else {
         let Trial { scenario, metrics, .. } = search.passing_trial(value);
-        steady_state::doubt(scenario, checks, metrics)
+        short_runs::doubt(scenario, checks, metrics)
     }?;
     let value = experiment.varied.readable(value);
     Some(format!("{value} passes, but its runs are too short to reach steady state: {doubt}"))

@@ -82,7 +82,8 @@ fn invented_senders_and_relays_give_no_number() {
     );
 
     let few_slots = "--long-run 0 --set config.slots=6 --set config.slot_floor=4 --json";
-    let result = log(16, 100, 8).json(&format!("size steady-streams {LOG} {few_slots}"));
+    let result =
+        stdout_json(&log(16, 100, 8).run(&format!("size steady-streams {LOG} {few_slots}"), INCOMPLETE));
     assert_eq!(limit(&result, "config.slot_floor")["missing_key"], "traffic.relays");
     assert_eq!(result["settings"], json!(["machines.disk_capacity_bytes=180000000"]));
 }
@@ -91,10 +92,10 @@ fn invented_senders_and_relays_give_no_number() {
 fn floors_and_shares_still_fit_into_the_table() {
     let size = format!("size steady-streams {LOG} --set traffic.relays=1 --long-run 0");
     let folder = log(80, 100, 40);
-    let result = folder.json(&format!("{size} --json"));
+    let result = stdout_json(&folder.run(&format!("{size} --json"), INCOMPLETE));
     let floor = limit(&result, "config.slot_floor");
     assert_eq!([&floor["needed"], &floor["recommended"]], [50, 32]);
-    assert!(result["warnings"][0].as_str().unwrap().contains("more relays"), "{result}");
+    assert!(result["failures"][0]["saw"].as_str().unwrap().ends_with("config.slot_floor=50"), "{result}");
     folder.assert_prints(&format!("{size} --set config.slots=100"), SUCCESS, "--set config.slot_floor=50");
     let no_room = "--set config.slots=512 --set config.slot_pool=0";
     folder.assert_prints(&format!("{size} {no_room}"), METRIC_MISSED, "still loses 20% of the messages");

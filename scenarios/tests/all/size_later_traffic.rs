@@ -99,9 +99,13 @@ fn needed_values_suffice(seed: u64) -> bool {
 
     let size = format!("size {scenario} {present} --set traffic.log=quarter.csv --json --jobs 1");
     let table = stdout_json(&groundhog_in(folder.path(), &Vec::from_iter(size.split_whitespace())));
-    // A fault can miss the few messages of a quarter, and the advice must hold all the same.
+    // A fault can miss the few messages of a quarter, or a floor not fit, and the advice must hold all the same.
     for failure in table["failures"].as_array().unwrap() {
-        assert!(failure["saw"].as_str().unwrap().ends_with("touched the measured traffic"), "{failure}");
+        let reason = failure["saw"].as_str().unwrap();
+        assert!(
+            reason.ends_with("touched the measured traffic") || reason.contains("would not fit"),
+            "{failure}"
+        );
     }
     let settings = table["settings"].as_array().unwrap().iter();
     let advice = String::from_iter(settings.map(|setting| format!(" --set {}", setting.as_str().unwrap())));

@@ -3,7 +3,7 @@
 use super::study::{Runs, SUBJECT, Stop, Study};
 use super::ungauged;
 use crate::input::invented_senders;
-use crate::input::{steady_state, traffic_log};
+use crate::input::{short_runs, steady_state, traffic_log};
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::sizing::limit::{SLOTS, SizedLimit, find};
@@ -32,7 +32,11 @@ impl Study<'_> {
     /// Why the runs at the recommended values do not prove them, although no sized limit has lost a message.
     pub fn doubts(&self) -> Vec<String> {
         let Some(Runs { metrics, adjustments, .. }) = &self.at_recommended else { return Vec::new() };
-        let mut doubts = Vec::new();
+        let mut doubts = self.held_back_limits();
+        if !self.asks_only_about_rates() {
+            doubts.extend(self.unknown_senders());
+        }
+        doubts.extend(self.unknown_connections());
         let mut unsized_limits = self.scenario.protection.all_limits();
         unsized_limits.retain(|limit| limit.usage() == Usage::Unsized);
         // A requirement on losses says how many are acceptable. No limit can prevent what a link or a fault loses.
@@ -115,7 +119,7 @@ impl Study<'_> {
         if let Some(limit) = self.limits.iter().find(is_cut_off) {
             return Err(failure(Exit::Slow, &format!("even the highest {} is full", limit.path), runs));
         }
-        match steady_state::doubt(&runs.scenario, &self.gauge_checks(), &runs.metrics) {
+        match short_runs::doubt(&runs.scenario, &self.gauge_checks(), &runs.metrics) {
             Some(doubt) => {
                 Err(failure(Exit::NothingChecked, &format!("there is no steady state: {doubt}"), runs))
             }

@@ -16,6 +16,7 @@ mod report;
 mod row;
 mod study;
 mod ungauged;
+mod unsized_limits;
 mod variant;
 
 use super::{Arguments, run_and_present};

@@ -3,16 +3,14 @@
 use super::advice::{RECOMMENDED, fillable_bytes, sum_of_shares};
 use super::study::{Runs, Study};
 use crate::input::steady_state::cycle_after_script;
-use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, SLOTS, STREAMS, SizedLimit, find, with_headroom};
+use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, STREAMS, SizedLimit, find, with_headroom};
 use crate::sizing::rise::elapsed;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::RELAYS;
 use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::protection::Usage;
 
 impl Study<'_> {
     /// The limits that are in the table with a number.
-    fn sized(&self) -> impl Iterator<Item = &SizedLimit> {
+    pub fn sized(&self) -> impl Iterator<Item = &SizedLimit> {
         self.limits.iter().filter(|limit| limit.peak() > 0 && limit.missing_key.is_none())
     }
 
@@ -50,20 +48,11 @@ impl Study<'_> {
     pub fn notes(&self, is_shown: impl Fn(&str) -> bool) -> Vec<String> {
         let shown = || self.sized().filter(|limit| is_shown(limit.path));
         let mut notes = Vec::new();
-        let lacks_senders = |limit: &SizedLimit| limit.missing_key == Some(TRAFFIC.senders.path);
-        if self.limits.iter().any(|limit| limit.measured > 0 && lacks_senders(limit)) {
-            notes.push(
-                "The log names no senders, so the use of some limits is unknown. Name their column with \
-                 traffic.columns=sender=NAME, or set traffic.senders if they all send about equally."
-                    .to_owned(),
-            );
+        if !self.failures.is_empty() || self.asks_only_about_rates() {
+            notes.extend(self.unknown_senders().map(|clause| sentence(&clause)));
         }
-        if self.limits.iter().any(|limit| limit.missing_key == Some(RELAYS.relays.path)) {
-            notes.push(
-                "The receiver has too few slots for all senders, so the use of slots, floors and the pool is unknown. \
-                 Set traffic.relays or config.slots to describe your network."
-                    .to_owned(),
-            );
+        if !self.failures.is_empty() {
+            notes.extend(self.unknown_connections().map(|clause| sentence(&clause)));
         }
         if let Some(rise) = shown().find_map(|limit| limit.rise) {
             notes.push(format!(
@@ -120,35 +109,15 @@ impl Study<'_> {
         if self.at_recommended.is_none() {
             return warnings;
         }
-        warnings.extend(self.held_back_limits());
+        if !self.failures.is_empty() {
+            // Otherwise these are the reasons why the answer is incomplete.
+            warnings.extend(self.held_back_limits().iter().map(|clause| sentence(clause)));
+        }
         warnings.extend(self.overbooked_table());
         warnings.extend(self.small_disk());
         if let Some((cycle, warmup_ms)) = cycle_after_script(&self.scenario, &self.gauge_checks()) {
             warnings.push(format!(
                 "The script plays before {cycle} has settled, and may need more later. To test that, move it after {warmup_ms} ms."
-            ));
-        }
-        warnings
-    }
-
-    /// Explains each recommended value that is below the needed one.
-    fn held_back_limits(&self) -> Vec<String> {
-        let held_back = self.sized().filter(|limit| limit.is_held_back() && !limit.is_lower_bound());
-        let (at_highest, shares): (Vec<_>, Vec<_>) =
-            held_back.partition(|limit| limit.recommended >= Some(limit.highest));
-        let mut warnings = Vec::from_iter(at_highest.iter().map(|limit| {
-            format!("{} cannot exceed {}, which is less than is needed.", limit.path, count(limit.highest))
-        }));
-        if !shares.is_empty() {
-            let (risk, other_remedy) = if shares.iter().any(|limit| limit.path == SLOTS) {
-                ("the recommended value is lower, and further senders may get no slot", "")
-            } else {
-                ("a flood could lock out honest senders", ", or lower config.slots")
-            };
-            warnings.push(format!(
-                "The needed {} would not fit into the largest {STREAMS} beside the other floors and shares, so {risk}. \
-                 Spread the senders over more relays or receivers{other_remedy}.",
-                Vec::from_iter(shares.iter().map(|limit| limit.path)).join(" and ")
             ));
         }
         warnings
@@ -175,4 +144,9 @@ impl Study<'_> {
             )
         })
     }
+}
+
+/// A clause that starts with a word, and not with a key, as a sentence.
+fn sentence(clause: &str) -> String {
+    format!("{}{}.", clause[..1].to_ascii_uppercase(), &clause[1..])
 }

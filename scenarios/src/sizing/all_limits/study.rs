@@ -8,6 +8,7 @@ use crate::error::{CallError, Result};
 use crate::input::invented_senders;
 use crate::input::scenario_file::Setting;
 use crate::input::scenario_file::question::Question;
+use crate::input::short_runs;
 use crate::input::steady_state::{self, cannot_be_diluted, has_script};
 use crate::input::targets::{Source, Target};
 use crate::process::invocation::current_command_line;
@@ -333,7 +334,7 @@ impl<'a> Study<'a> {
             self.lengths.extend(long_run.settings);
         }
         let target = self.target(&self.lifted())?;
-        match steady_state::uncovered_cycles(scenario_of(&target), &checks, &Metrics::default()) {
+        match short_runs::uncovered_without_faults(scenario_of(&target), &checks) {
             Some(doubt) => {
                 let cause = format!("the runs would be too short to reach steady state: {doubt}");
                 Err(Stop::Failed(vec![Failure::new(Exit::NothingChecked, SUBJECT, cause)]))

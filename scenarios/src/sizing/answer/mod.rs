@@ -12,7 +12,7 @@ use super::trials::{Estimate, SearchTrials, Trial, Verdict};
 use super::{assumptions, bottleneck, objections};
 use crate::input::steady_state::{Lengths, duration_for_shares_ms, has_script};
 use crate::requirements::requirement::Check;
-use crate::sizing::search::{Boundary, Finding, Phase};
+use crate::sizing::search::{Boundary, Finding, Phase, Support};
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::internal::words::counted;
@@ -216,14 +216,22 @@ impl Analysis<'_> {
     fn sentence(&self, status: Status, boundary: Option<Boundary>) -> String {
         let key = self.experiment.varied.path();
         let required = self.requirements();
+        // Values at which there was nothing to measure have no verdict.
+        let verdicts = self.search.finding.as_ref().map(|finding| &finding.searched.passed_by_value);
         let (listed, values) = match &self.experiment.values {
             Values::Range { low, high } => {
-                let [low, high] = self.search.searched_part([*low, *high]).map(|value| self.readable(value));
-                ("", format!("from {low} to {high}"))
+                let [low, high] = self.search.searched_part([*low, *high]);
+                let low = self.skipped_start().map_or(low, |(_, first_measured)| first_measured);
+                ("", format!("from {} to {}", self.readable(low), self.readable(high)))
             }
             Values::List(values) => {
-                let values: Vec<String> = values.iter().map(|value| self.readable(*value)).collect();
-                ("listed ", format!("({})", values.join(", ")))
+                let judged = values
+                    .iter()
+                    .filter(|value| verdicts.is_none_or(|verdicts| verdicts.contains_key(value)));
+                (
+                    "listed ",
+                    format!("({})", Vec::from_iter(judged.map(|value| self.readable(*value))).join(", ")),
+                )
             }
         };
         match (status, boundary) {
@@ -233,6 +241,16 @@ impl Analysis<'_> {
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
             _ => format!("no tested {key} {values} {}.", self.why_none_passes(&required)),
         }
+    }
+
+    /// If the lowest value had nothing to measure: that value, and the lowest that the answer covers.
+    fn skipped_start(&self) -> Option<(i64, i64)> {
+        let lowest = self.trials.iter().min_by_key(|trial| trial.value)?;
+        let finding = self.search.finding.as_ref()?;
+        let judged = finding.searched.passed_by_value.keys().chain(finding.confirmed.passed_by_value.keys());
+        let first_judged = *judged.min()?;
+        (lowest.support(self.checks) == Support::None && lowest.value < first_judged)
+            .then_some((lowest.value, first_judged))
     }
 
     /// The end of the sentence for a search in which no value passed.
@@ -356,7 +374,9 @@ impl Analysis<'_> {
             // Without a passing value, it is unknown whether higher or lower values are better. The two ends
             // of the range can fail for different reasons, so describe both.
             (Status::NonePass, _) => {
-                let failed = || self.trials.iter().filter(|trial| !trial.passed());
+                let is_judged =
+                    |trial: &Trial| self.skipped_start().is_none_or(|(_, first)| trial.value >= first);
+                let failed = || self.trials.iter().filter(|trial| !trial.passed() && is_judged(trial));
                 let ends =
                     [failed().min_by_key(|trial| trial.value), failed().max_by_key(|trial| trial.value)];
                 let mut texts: Vec<String> = ends.into_iter().flatten().map(describe).collect();

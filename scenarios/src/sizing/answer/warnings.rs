@@ -41,9 +41,17 @@ impl Analysis<'_> {
     /// What was changed for the trials without casting doubt on the answer.
     pub(super) fn notes(&self, finding: &Finding) -> Vec<String> {
         let mut notes = Vec::from_iter(self.describe_adjustments(finding, /* harmless */ true));
-        if let Some(narrowed) = &self.search.narrowed {
+        if let Some(narrowed) =
+            self.search.narrowed.as_ref().filter(|narrowed| !narrowed.omits_only_zero_load)
+        {
             let [low, high] = narrowed.ends.map(|value| self.readable(value));
             notes.push(format!("Only {low} to {high} was searched, because {}.", narrowed.reason));
+        }
+        if let Some((empty, first_judged)) = self.skipped_start() {
+            let [empty, first_judged] = [empty, first_judged].map(|value| self.readable(value));
+            notes.push(format!(
+                "At {empty} there is nothing to measure, so only values from {first_judged} were judged."
+            ));
         }
         if let Some(trial) = self.representative(finding, |trial| !trial.lengthening.cycles.is_empty()) {
             let Lengthening { settings, cycles } = &trial.lengthening;
@@ -222,7 +230,8 @@ impl Analysis<'_> {
 
     /// Warns of a required metric that no trial reported, which may be misspelled, or whose scope was empty.
     fn never_counted_warning(&self) -> Option<String> {
-        for trial in self.trials {
+        let first_judged = self.skipped_start().map_or(i64::MIN, |(_, first_judged)| first_judged);
+        for trial in self.trials.iter().filter(|trial| trial.value >= first_judged) {
             if let Some(check) = self.checks.iter().find(|check| check.column.has_empty_scope(&trial.metrics))
             {
                 let observed = check.describe_observed(&trial.metrics);

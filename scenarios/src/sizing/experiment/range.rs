@@ -17,6 +17,8 @@ pub struct NarrowedRange {
     pub ends: [i64; 2],
     /// Why the rest is left out, as a clause with a remedy.
     pub reason: String,
+    /// Whether the rest is only a load of 0, at which there would be nothing to measure.
+    pub omits_only_zero_load: bool,
 }
 
 /// The keys of links and machines whose 0 is not their smallest value, but lifts their limit.
@@ -33,7 +35,8 @@ pub fn without_unlimited(varied: VariedKey, [low, high]: [i64; 2]) -> Option<Nar
     let is_declared = limits.any(|limit| limit.name == varied.path() && limit.facts.zero == Zero::Unlimited);
     let starts_unlimited =
         low == 0 && high > 1 && (is_declared || UNLIMITED_AT_ZERO.contains(&varied.path()));
-    starts_unlimited.then(|| NarrowedRange { ends: [1, high], reason: "0 means no limit".to_owned() })
+    let reason = "0 means no limit".to_owned();
+    starts_unlimited.then_some(NarrowedRange { ends: [1, high], reason, omits_only_zero_load: false })
 }
 
 /// The part of a range that runs with each of the `combinations` of `--by`. `None` if there is none, or if an end is
@@ -71,7 +74,10 @@ pub fn runnable_part(
     let (end, excluded) = ends.into_iter().zip(requested).rfind(|(end, requested)| end != requested)?;
     let next = if excluded > end { end + 1 } else { end - 1 };
     let reason = format!("the simulator cannot run the rest: {}", check(next, Some(arguments.from)).err()?);
-    (ends[0] < ends[1]).then_some((varied, NarrowedRange { ends, reason }))
+    let omits_only_zero_load =
+        varied.path().starts_with("traffic.") && requested[0] == 0 && ends == [1, requested[1]];
+    let reason = if omits_only_zero_load { "0 is no load".to_owned() } else { reason };
+    (ends[0] < ends[1]).then_some((varied, NarrowedRange { ends, reason, omits_only_zero_load }))
 }
 
 /// Bisects for the value nearest to `end` that is valid.

@@ -4,12 +4,13 @@
 //! The answer is the `good` value of the final [`Boundary`].
 //!
 //! 1. Find a passing and a failing value, narrow the gap with an [`estimate`] or the [`model`], and spot-check the
-//!    passing side.
+//!    passing side. Values at which there is nothing to measure are [left out](empty_trials).
 //! 2. Confirm the boundary with more thorough trials. This can only move it away from the failing values.
 //! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
 //! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety [`margin`].
 //! 5. Test the answer in a [`long_run`]. If that fails, go on from there with longer trials.
 
+mod empty_trials;
 mod estimate;
 mod long_run;
 mod margin;
@@ -23,7 +24,7 @@ mod verdicts;
 
 pub use margin::WorstCase;
 pub use model::Reading;
-pub use oracle::{Oracle, Outlook, Phase};
+pub use oracle::{Oracle, Outlook, Phase, Support};
 pub use verdicts::{Boundary, Finding, Verdicts};
 
 use super::sequential::Goal;
@@ -64,6 +65,7 @@ pub struct Options {
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
     let passed = oracle.test(values, Phase::Search, Goal::Prove)?;
     let mut searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
+    empty_trials::leave_out(oracle, &mut searched);
     long_run::prove_listed(oracle, &mut searched)?;
     Ok(Finding { searched, ..Finding::default() })
 }
@@ -183,12 +185,14 @@ impl<O: Oracle> Search<'_, O> {
     /// expensive to simulate.
     fn bracket(&mut self) -> Result<(), O::Error> {
         let middle = if self.low.abs_diff(self.high) < 2 { self.high } else { midpoint(self.low, self.high) };
-        let quarters = [midpoint(self.low, middle), midpoint(middle, self.high)];
         self.test(&[self.low, middle], self.goal())?;
+        self.skip_empty_start(middle)?;
         if self.verdicts.boundary().is_none() {
             self.test(&[self.high], self.goal())?;
         }
         if self.verdicts.boundary().is_none() && !self.oracle.is_bound_by_other_limit() {
+            let middle = middle.max(self.low);
+            let quarters = [midpoint(self.low, middle), midpoint(middle, self.high)];
             self.test(&quarters, self.goal())?;
         }
         Ok(())

@@ -14,6 +14,16 @@ pub enum Phase {
     Long,
 }
 
+/// Whether a trial has had the messages to decide its requirements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Support {
+    /// It had nothing to measure, so its verdict says nothing.
+    None,
+    /// Its messages meet the requirements, but are too few for a proof.
+    Weak,
+    Enough,
+}
+
 /// Runs the trials of a search.
 pub trait Oracle {
     type Error;
@@ -24,6 +34,11 @@ pub trait Oracle {
     /// What the most thorough trial of `value` measured. `None` if that says nothing about the distance to
     /// the answer, such as a count of 0.
     fn reading(&self, value: i64) -> Option<Reading>;
+
+    /// What the most thorough trial of `value` rests on.
+    fn support(&self, _value: i64) -> Support {
+        Support::Enough
+    }
 
     /// If the varied key is a limit: the peak use of it in the most thorough trial of `value`.
     fn peak_use(&self, value: i64) -> Option<i64>;

@@ -3,6 +3,7 @@
 use super::Trial;
 use super::open_trial::OpenTrial;
 use super::simulation::{Simulation, Stop};
+use crate::input::short_runs;
 use crate::input::steady_state;
 use crate::sizing::long_run::{self, Length};
 use crate::sizing::search::Phase;
@@ -101,7 +102,7 @@ impl Simulation<'_> {
     }
 
     fn is_worth_extending(&self, open: &OpenTrial) -> bool {
-        steady_state::filling_gauges(&self.measurements.checks, &open.trial.metrics).next().is_some()
+        short_runs::filling_gauges(&self.measurements.checks, &open.trial.metrics).next().is_some()
             && self.can_extend(&open.trial)
     }
 

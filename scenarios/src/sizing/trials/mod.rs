@@ -15,6 +15,7 @@ use super::ending::Ending;
 use super::experiment::{Experiment, NarrowedRange};
 use super::sampling::Randomness;
 use crate::error::Result;
+use crate::input::samples::Samples;
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state::{Lengthening, Lengths, has_script};
 use crate::requirements::column::{Column, Selector};
@@ -22,17 +23,21 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
 use crate::sizing::confidence::Assessment;
 use crate::sizing::levels;
-use crate::sizing::search::{Finding, Phase, Reading};
+use crate::sizing::search::{Finding, Phase, Reading, Support};
 use groundhog_reports::Failure;
 use groundhog_sim::internal::metrics::{Bottleneck, EFFECT_PREFIX, UTILISATION};
 use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::internal::plan::cycles::Load;
 use groundhog_sim::internal::plan::series::Series;
+use groundhog_sim::internal::plan::traffic;
 use groundhog_sim::plan::{Adjustment, Scenario};
 use serde::Serialize;
 
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
+
+/// A confirmation has at least this many times the messages of a trial of the search, with more and longer runs.
+const MESSAGES_OF_PROOF: u64 = 4;
 
 /// What a trial showed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -146,6 +151,22 @@ impl Trial {
 
     pub fn meets_requirements(&self) -> bool {
         self.assessments.iter().all(|verdict| verdict.holds)
+    }
+
+    /// Whether it has had the messages to decide `checks`. A miss of any of them is always enough.
+    pub fn support(&self, checks: &[Check]) -> Support {
+        let metrics = &self.metrics;
+        let is_measured = |check: &Check| check.value(metrics).is_some();
+        let is_missed = |check: &Check| is_measured(check) && !self.scaled(check).holds(metrics);
+        if self.is_broken() || metrics.has_ended_early || checks.is_empty() || checks.iter().any(is_missed) {
+            return Support::Enough;
+        }
+        if !checks.iter().all(is_measured) || (metrics.messages <= 0.0 && traffic::is_used(&self.scenario)) {
+            return Support::None;
+        }
+        let mut samples = checks.iter().filter_map(|check| Samples::of(&self.scenario, check, metrics));
+        let factor = if self.phase == Phase::Search { MESSAGES_OF_PROOF } else { 1 };
+        if samples.all(|samples| samples.would_suffice(factor)) { Support::Enough } else { Support::Weak }
     }
 
     /// Whether it fails by more than noise can explain.

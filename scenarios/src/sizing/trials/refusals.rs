@@ -25,7 +25,7 @@ impl Simulation<'_> {
         if let Some(applied) = candidates.find(|value| self.clamps(*value).is_empty()) {
             let ends = requested.map(|end| furthest(applied, end, |value| self.clamps(value).is_empty()));
             if ends[0] < ends[1] {
-                self.search.narrowed = Some(NarrowedRange { ends, reason });
+                self.search.narrowed = Some(NarrowedRange { ends, reason, omits_only_zero_load: false });
                 return Ok(ends);
             }
         }

@@ -16,7 +16,7 @@ use crate::runner::campaign::tally::TargetResults;
 use crate::sizing::confirmation::has_flat_traffic;
 use crate::sizing::experiment::{Experiment, Values, by_combinations};
 use crate::sizing::runs::{Runner, out_of_time_failure};
-use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, WorstCase};
+use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, Support, WorstCase};
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
 use crate::sizing::{bottleneck, early_end, long_run};
 use groundhog_reports::internal::simulated;
@@ -437,6 +437,12 @@ impl Oracle for Simulation<'_> {
 
     fn reading(&self, value: i64) -> Option<Reading> {
         self.search.last_trial(value)?.reading()
+    }
+
+    fn support(&self, value: i64) -> Support {
+        self.search
+            .last_trial(value)
+            .map_or(Support::Enough, |trial| trial.support(&self.measurements.checks))
     }
 
     fn peak_use(&self, value: i64) -> Option<i64> {
