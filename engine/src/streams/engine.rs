@@ -6,105 +6,33 @@
 //! Each such call runs as one transition on the [`Tables`], which make the decision. This file starts the
 //! transitions and reports their events to the host.
 
+use super::config::{Storage, StreamsConfig};
 use super::custody::HeldDelivery;
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
-use super::key::{Class, NetworkId, StreamKey, Table};
-use super::lanes::LANE_WINDOW;
+use super::key::{Class, StreamKey, Table};
 use super::link_local::{Link, Namespaces};
 use super::message::MessageKind;
-use super::quota::{MessageLimit, QuotaConfig, payer};
-use super::record::{CUSTODY_MAX_ENTRIES, Introducer};
-use super::slots::{Charges, DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
+use super::quota::{MessageLimit, payer};
+use super::record::Introducer;
+use super::slots::{Charges, NoFreeSlot, Occupancy, SlotLease};
 use super::tables::{ArrivingTransaction, BadStream, Counters, Snapshot, Sweep, Tables, TransitionOutcome};
 use super::transaction::spent_with_bugs;
 use super::verify::{Verified, apply_key_bugs};
 use super::waits::{Admitting, PendingVerdict, Reserving, Taking, Waiting};
 use super::window::{Digest, Verdict};
-use crate::bugs::{Bug, Bugs};
+use crate::bugs::Bug;
 use crate::commit::{GroupCommit, Staging};
 use crate::host::Host;
 use crate::host::disk::DiskPath;
 use crate::host::observe::CommitEvent;
 use crate::identity::Did;
 use crate::identity::delegation::Signer;
-use crate::identity::signing::Crypto;
-use crate::retention::RETENTION_MS;
 use crate::store::{self, FileStore, StoreConfig};
 use crate::units::{MonotonicNs, Sequence, WallMs, count};
 use futures_util::future::BoxFuture;
-use std::num::{NonZeroU64, NonZeroUsize};
+use std::num::NonZeroU64;
 use std::sync::Arc;
-
-/// The default maximum number of streams in each table.
-pub const STREAM_CAPACITY: usize = 16_384;
-
-/// The default number of sequence numbers that one write reserves.
-pub const SEQUENCE_LEASE: NonZeroU64 = NonZeroU64::new(64).unwrap();
-
-/// Where the tables are kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Storage {
-    /// In a file store.
-    Authoritative {
-        /// The store's maximum size.
-        capacity_bytes: u64,
-    },
-    /// Nowhere: every reservation and admission is refused.
-    Unavailable,
-}
-
-/// How a node's streams are set up.
-#[derive(Clone, Copy, Debug)]
-pub struct StreamsConfig {
-    /// The network.
-    pub network_id: NetworkId,
-    /// This node's account.
-    pub account: Did,
-    /// The signature scheme for fork evidence.
-    pub crypto: Crypto,
-    /// Where the tables are kept.
-    pub storage: Storage,
-    /// The maximum number of streams in each table. Damaged records count in both.
-    pub capacity: usize,
-    /// The rate limit per origin, if any.
-    pub quota: Option<QuotaConfig>,
-    /// Connection slots, and each introducer's share of the receiver table.
-    pub slots: SlotLimits,
-    /// Sequence numbers that one write reserves, and that one crash may skip.
-    pub lease_length: NonZeroU64,
-    /// The maximum number of mails in custody. A single stream never has more than 64, which is what its record
-    /// can hold.
-    pub custody_entries: NonZeroUsize,
-    /// Transfers in flight per lane. The owner of a connection passes it to
-    /// [`Outbound::with_window`](super::lanes::Outbound::with_window).
-    pub lane_window: NonZeroU64,
-    /// How long a spent stream or mail is kept unless its room is needed, in milliseconds of running time. A wall clock
-    /// that is ahead for less than this causes no refusals after it is corrected.
-    pub retention_ms: u64,
-    /// The enabled injected bugs.
-    pub bugs: Bugs,
-}
-
-impl StreamsConfig {
-    /// The production configuration.
-    pub const fn new(network_id: NetworkId, account: Did) -> Self {
-        Self {
-            network_id,
-            account,
-            crypto: Crypto::Ed25519,
-            storage: Storage::Authoritative { capacity_bytes: store::CAPACITY_BYTES },
-            capacity: STREAM_CAPACITY,
-            quota: Some(QuotaConfig::DEFAULT),
-            slots: SlotLimits::for_successors(DEFAULT_SUCCESSORS),
-            lease_length: SEQUENCE_LEASE,
-            custody_entries: NonZeroUsize::new(CUSTODY_MAX_ENTRIES).unwrap(),
-            lane_window: NonZeroU64::new(LANE_WINDOW).unwrap(),
-            retention_ms: RETENTION_MS,
-            bugs: Bugs::NONE,
-        }
-    }
-}
 
 /// The context in which a transaction arrived for admission.
 #[derive(Clone, Copy, Debug)]
@@ -243,11 +171,11 @@ impl Streams {
         let mut meets_limit = true;
         let mut dispatches = false;
         let verdict = self.transact_in_series(failed_batches, |tables, staging| {
-            let is_in_older_record = tables.has_accepted(&stream, sequence, &verified.encoding_digest);
+            let older_digest = verified.older_digest_among(tables.digests_at(&stream, sequence));
             let arriving = ArrivingTransaction {
                 stream: &stream,
                 sequence,
-                digest: if is_in_older_record { &verified.encoding_digest } else { verified.digest() },
+                digest: older_digest.as_ref().unwrap_or(verified.digest()),
                 data_bytes: transaction.data().len() as u64,
                 issued: transaction.issued,
                 spent: spent_with_bugs(transaction, bugs),

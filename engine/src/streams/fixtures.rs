@@ -1,6 +1,6 @@
 //! Signers, configurations and transactions for the unit tests of streams.
 
-use super::engine::StreamsConfig;
+use super::config::StreamsConfig;
 use super::key::{Class, NetworkId};
 use super::message::MessageKind;
 use super::payload::Payload;

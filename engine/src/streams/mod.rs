@@ -5,6 +5,7 @@
 
 pub(crate) mod bugs;
 pub mod chunks;
+mod config;
 pub mod custody;
 mod engine;
 mod error;
@@ -31,7 +32,8 @@ mod waits;
 pub mod window;
 pub(crate) mod wire;
 
-pub use engine::{Arrival, SEQUENCE_LEASE, STREAM_CAPACITY, Storage, Streams, StreamsConfig};
+pub use config::{SEQUENCE_LEASE, STREAM_CAPACITY, Storage, StreamsConfig};
+pub use engine::{Arrival, Streams};
 pub use error::{AdmitError, OpenError, Refusal, ReserveError, TakeError};
 #[doc(inline)]
 pub use record::Introducer;

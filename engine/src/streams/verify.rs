@@ -22,6 +22,7 @@ use crate::identity::delegation::{CLOCK_TOLERANCE_MS, Delegation, DelegationErro
 use crate::identity::signing::{Crypto, Purpose, Statement};
 use crate::streams::key::Class;
 use crate::units::{WallMs, count};
+use std::cell::LazyCell;
 
 crate::named! {
     /// Which of a payload's two proofs.
@@ -76,8 +77,6 @@ pub struct Verified {
     payload: Payload,
     stream: StreamKey,
     digest: Digest,
-    /// What an older record has in place of `digest`.
-    pub(super) encoding_digest: Digest,
     /// The time of verification.
     at: WallMs,
 }
@@ -101,6 +100,13 @@ impl Verified {
     /// The transaction's digest.
     pub const fn digest(&self) -> &Digest {
         &self.digest
+    }
+
+    /// The digest that a release up to 0.1.14 computed for the transaction, if that is among `stored`.
+    pub(super) fn older_digest_among(&self, mut stored: impl Iterator<Item = Digest>) -> Option<Digest> {
+        // New messages and replays are common, and must not pay for a second hash.
+        let older = LazyCell::new(|| self.transaction().encoding_digest());
+        stored.find(|digest| *digest != self.digest && *digest == *older)
     }
 
     /// Replaces the digest with one from a recording, for a transaction that was rebuilt from that recording.
@@ -154,13 +160,13 @@ impl Verifier {
         let origin = self.check_proof(Proof::Transaction, &transaction.seal, &of_origin, now)?;
         self.check_proof(Proof::Payload, &payload.seal, &of_hop, now)?;
         let digest = transaction.digest_from(&hash);
-        let encoding_digest = transaction.encoding_digest();
+        // An upper bound: the encoding is hashed only if a record has another digest at this sequence.
         self.work.hashed_bytes += count(transaction.encoded().len());
         let destination = transaction.destination;
         let class = transaction.class();
         let stream = StreamKey { network_id: self.network_id, origin, destination, class };
         let stream = apply_key_bugs(stream, &transaction.seal.delegation, self.bugs);
-        Ok(Verified { payload, stream, digest, encoding_digest, at: now })
+        Ok(Verified { payload, stream, digest, at: now })
     }
 
     /// Verifies only the origin's proof at time `now`, and returns the origin. Fork evidence needs this,

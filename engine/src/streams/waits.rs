@@ -3,7 +3,7 @@
 //! Dropping one only abandons the wait. Fork evidence is signed when the result is polled, outside the lock
 //! on the engine's tables.
 
-use super::engine::StreamsConfig;
+use super::config::StreamsConfig;
 use super::error::{AdmitError, Refusal, ReserveError, TakeError};
 use super::evidence::ForkEvidence;
 use super::key::StreamKey;

@@ -63,7 +63,7 @@ fn mail_is_held_while_its_destination_is_away_and_taken_when_it_is_back() {
 
 #[test]
 fn only_a_cancelled_take_keeps_mail_from_the_application() {
-    let mut plan = absent_receiver_plan(6, &[]);
+    let mut plan = absent_receiver_plan(12, &[]);
     plan.config.change(|config: &mut serde_json::Value| {
         config["options"] = serde_json::json!({ "cancel_mail_per_mille": 300 })
     });
@@ -71,8 +71,8 @@ fn only_a_cancelled_take_keeps_mail_from_the_application() {
     assert!(recorded.events("abandon").count() > 0);
     let cancelled_takes = mail_count(&recorded.outcome, "not taken");
     assert!(cancelled_takes > 0);
-    assert_eq!(mail_count(&recorded.outcome, "taken"), 6 - cancelled_takes);
-    assert_eq!(recorded.outcome.dispatched, 6 - cancelled_takes);
+    assert_eq!(mail_count(&recorded.outcome, "taken"), 12 - cancelled_takes);
+    assert_eq!(recorded.outcome.dispatched, 12 - cancelled_takes);
 }
 
 #[test]

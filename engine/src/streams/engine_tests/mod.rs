@@ -20,12 +20,15 @@ mod retirement;
 mod slots;
 
 use super::*;
+use crate::bugs::Bugs;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::{RecordName, Reported};
 use crate::host::test_machine::{RecordedCommitEvent, TestMachine};
+use crate::streams::config::{SEQUENCE_LEASE, STREAM_CAPACITY};
 use crate::streams::error::ReserveError;
 use crate::streams::events::{Decision, EngineEvent};
 use crate::streams::fixtures::{self, receiver, signer, transaction};
+use crate::streams::key::NetworkId;
 use crate::streams::slots::SlotIndex;
 use crate::streams::tables::{StateDigest, TableUse, Unrestorable};
 use crate::streams::transaction::{Transaction, spent};

@@ -4,7 +4,8 @@
 //! it keeps the [gate](super::mail_gate) closed. It dispatches the group's mail once all of it is durable.
 //!
 //! The group ends early if it could cost mail: if custody needs the application to make room, if the store's budget is
-//! tight, or if batches keep failing. The pass then admits and dispatches one mail at a time.
+//! tight, or if batches keep failing. The pass then admits and dispatches one mail at a time. So does a pass after
+//! several cancelled ones, because the application may never wait as long as a group takes.
 
 use super::mail_gate::ClosedGate;
 use super::mail_order::{Backlog, DecodedMail, DueMail, decode_in_order};
@@ -22,9 +23,13 @@ use crate::streams::window::VerdictKind;
 use crate::streams::{AdmitError, Admitting, Arrival, Refusal, spent};
 use crate::units::{Sequence, WallMs};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::Ordering;
 
 /// How often a group is staged. A full disk may have space for single mails, but never for the group.
 const GROUP_ATTEMPTS: u32 = 2;
+
+/// After this many groups were cancelled, passes have no group until one of them finishes.
+const MOST_CANCELLED_GROUPS: u32 = 2;
 
 /// If not all mail fits into custody, the group leaves this many entries free. The application can then take mail
 /// before the pass finds custody full.
@@ -81,6 +86,9 @@ pub(super) struct DrainPass<'a, Tag, A, D> {
 /// After a cancellation, the next pass delivers the mail.
 impl<Tag, A, D> Drop for DrainPass<'_, Tag, A, D> {
     fn drop(&mut self) {
+        if self.group.is_some() {
+            self.node.cancelled_groups.fetch_add(1, Ordering::Relaxed);
+        }
         for (mail, _) in &self.admitted {
             self.node.forget_untaken(mail.message.digest());
         }
@@ -114,6 +122,7 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
             }
         }
         self.end_group().await;
+        self.node.cancelled_groups.store(0, Ordering::Relaxed);
     }
 
     /// Verifies a mail, and gives its stream a turn.
@@ -270,6 +279,9 @@ impl Node {
         if self.is_injected(Bug::DrainWaitsForEachMail) || self.is_injected(Bug::DrainPassesRefusedMail) {
             return None;
         }
+        if self.cancelled_groups.load(Ordering::Relaxed) >= MOST_CANCELLED_GROUPS {
+            return None;
+        }
         let claims = mails.iter().filter_map(DecodedMail::claim);
         let claims = Vec::from_iter(claims.filter(|claim| self.is_new(*claim)));
         let now = self.streams.host.wall_now();
@@ -350,11 +362,12 @@ impl Node {
         let decoding_work = held.work(0);
         let mail = self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?;
         // The application takes mail by the digest under which it is in custody, which an older release may have stored.
-        let older_digest = mail.encoding_digest;
-        Ok(if self.streams.has_in_custody(|held| held.entry.digest == older_digest) {
-            mail.with_recorded_digest(older_digest)
-        } else {
-            mail
+        let sequence = mail.transaction().sequence;
+        let older_digest =
+            self.streams.read(|tables| mail.older_digest_among(tables.digests_at(mail.stream(), sequence)));
+        Ok(match older_digest.flatten() {
+            Some(digest) => mail.with_recorded_digest(digest),
+            None => mail,
         })
     }
 }

@@ -41,6 +41,7 @@ use crate::units::WallMs;
 use mail_gate::MailGate;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex};
 
 /// One incarnation of a streams node. Wrap it in an [`Arc`] to share it between tasks.
@@ -56,6 +57,8 @@ pub struct Node {
     /// A later pass over the relay inbox skips this mail instead of dispatching it again.
     untaken_mail: Mutex<BTreeMap<Digest, WallMs>>,
     mail_gate: MailGate,
+    /// The drain passes that were cancelled during their group, since a pass last finished.
+    cancelled_groups: AtomicU32,
     /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
     first_links: Mutex<BTreeMap<Did, Arc<Link>>>,
 }
@@ -76,6 +79,7 @@ impl Node {
             reassembly: Mutex::new(reassembly),
             untaken_mail: Mutex::default(),
             mail_gate: MailGate::default(),
+            cancelled_groups: AtomicU32::new(0),
             first_links: Mutex::default(),
         }
     }

@@ -117,11 +117,16 @@ impl Tables {
         sequence >= receiver.window.retained_min() && receiver.window.accepted(sequence).is_none()
     }
 
-    /// Whether the window or the custody of `stream` has this digest at this sequence.
-    pub fn has_accepted(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> bool {
-        self.receivers.get(stream).is_some_and(|receiver| {
-            receiver.window.accepted(sequence) == Some(digest)
-                || receiver.custody.iter().any(|entry| entry.is(sequence, digest))
+    /// The digests that the window and the custody of `stream` have at this sequence.
+    pub fn digests_at(&self, stream: &StreamKey, sequence: Sequence) -> impl Iterator<Item = Digest> {
+        self.receivers.get(stream).into_iter().flat_map(move |receiver| {
+            let in_custody = receiver.custody.iter().filter(move |entry| entry.sequence == sequence);
+            receiver
+                .window
+                .accepted(sequence)
+                .copied()
+                .into_iter()
+                .chain(in_custody.map(|entry| entry.digest))
         })
     }
 

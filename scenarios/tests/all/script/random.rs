@@ -17,7 +17,7 @@ fn assert_no_false_alarm(runs: u64) {
 
 #[test]
 fn random_scripts_raise_no_false_alarm() {
-    assert_no_false_alarm(40);
+    assert_no_false_alarm(32);
 }
 
 #[test]

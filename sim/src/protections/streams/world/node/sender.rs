@@ -154,7 +154,7 @@ async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     let transaction = Transaction {
         stream: StreamKey { network_id, origin, destination, class },
         sequence,
-        digest: signed.transaction().digest(),
+        digest: uncounted(|| signed.transaction().digest()),
         expires: signed.transaction().expires(),
         issued: signed.transaction().issued,
     };
