@@ -6,7 +6,7 @@
 
 use super::claim::{Listing, Lock, lock_and_list};
 use super::name::{marker_path, record_path};
-use super::watermark::WATERMARK_PREFIX;
+use super::watermark;
 use super::write::remove_entry;
 use super::{FileStore, OpenError, Scan, StoreConfig};
 use crate::bugs::Bugs;
@@ -92,7 +92,7 @@ pub fn clear_watermark<'a>(host: &'a Host, root: &'a DiskPath) -> BoxFuture<'a, 
     Box::pin(async move {
         let (_lock, _) = lock_and_list(host, root, Bugs::NONE).await?;
         for entry in host.list(root).await? {
-            if entry.name.starts_with(WATERMARK_PREFIX) {
+            if watermark::parse_name(&entry.name).is_some() {
                 host.remove(&root.join(&entry.name)).await?;
             }
         }

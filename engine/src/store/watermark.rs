@@ -36,6 +36,12 @@ impl Watermark {
     }
 }
 
+/// The numbers in a file's name, if it is a watermark.
+pub(super) fn parse_name(name: &str) -> Option<[u64; 4]> {
+    let numbers = name.strip_prefix(WATERMARK_PREFIX)?.split('.').map(|number| number.parse().ok());
+    numbers.collect::<Option<Vec<u64>>>()?.try_into().ok()
+}
+
 /// The file of an open store's watermark.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WatermarkFile {
@@ -52,9 +58,7 @@ pub(super) struct WatermarkFile {
 impl WatermarkFile {
     /// Adds a file from the store's directory, if it is a watermark.
     pub(super) fn add_listed(&mut self, name: String) {
-        let Some(numbers) = name.strip_prefix(WATERMARK_PREFIX) else { return };
-        let numbers: Result<Vec<u64>, _> = numbers.split('.').map(str::parse).collect();
-        let Ok(&[issued, spent, own_spent, serial]) = numbers.as_deref() else { return };
+        let Some([issued, spent, own_spent, serial]) = parse_name(&name) else { return };
         self.wanted.raise(Watermark {
             issued: WallMs(issued),
             spent: WallMs(spent),

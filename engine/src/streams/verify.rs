@@ -71,12 +71,17 @@ impl VerifyError {
     }
 }
 
+/// Admission may hash a transaction of up to this size while it has locked the tables.
+const SHORT_TRANSACTION_BYTES: usize = 64 * 1_024;
+
 /// A payload that this node has verified.
 #[derive(Clone, Debug)]
 pub struct Verified {
     payload: Payload,
     stream: StreamKey,
     digest: Digest,
+    /// What a record of a release up to 0.1.14 has in place of `digest`. `None` if the transaction is short.
+    older_digest: Option<Digest>,
     /// The time of verification.
     at: WallMs,
 }
@@ -105,7 +110,8 @@ impl Verified {
     /// The digest that a release up to 0.1.14 computed for the transaction, if that is among `stored`.
     pub(super) fn older_digest_among(&self, mut stored: impl Iterator<Item = Digest>) -> Option<Digest> {
         // New messages and replays are common, and must not pay for a second hash.
-        let older = LazyCell::new(|| self.transaction().encoding_digest());
+        let older =
+            LazyCell::new(|| self.older_digest.unwrap_or_else(|| self.transaction().encoding_digest()));
         stored.find(|digest| *digest != self.digest && *digest == *older)
     }
 
@@ -160,13 +166,15 @@ impl Verifier {
         let origin = self.check_proof(Proof::Transaction, &transaction.seal, &of_origin, now)?;
         self.check_proof(Proof::Payload, &payload.seal, &of_hop, now)?;
         let digest = transaction.digest_from(&hash);
-        // An upper bound: the encoding is hashed only if a record has another digest at this sequence.
+        let is_long = transaction.encoded().len() > SHORT_TRANSACTION_BYTES;
+        let older_digest = is_long.then(|| transaction.encoding_digest());
+        // For a short transaction this is an upper bound, because it is hashed again only on a conflict.
         self.work.hashed_bytes += count(transaction.encoded().len());
         let destination = transaction.destination;
         let class = transaction.class();
         let stream = StreamKey { network_id: self.network_id, origin, destination, class };
         let stream = apply_key_bugs(stream, &transaction.seal.delegation, self.bugs);
-        Ok(Verified { payload, stream, digest, at: now })
+        Ok(Verified { payload, stream, digest, older_digest, at: now })
     }
 
     /// Verifies only the origin's proof at time `now`, and returns the origin. Fork evidence needs this,

@@ -39,6 +39,20 @@ fn verify(payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
 }
 
 #[test]
+fn the_older_digest_is_recognised_and_is_computed_in_advance_only_for_a_long_transaction() {
+    for (bytes, is_long) in [(4, false), (SHORT_TRANSACTION_BYTES, true)] {
+        let data = vec![MessageKind::Custom as u8; bytes];
+        let draft = Draft { data: &data, ..draft() };
+        let verified =
+            verify(signed_payload(&draft, &origin_signer(), &hop_signer(), NETWORK, CRYPTO), NOW).unwrap();
+        let older = verified.transaction().encoding_digest();
+        assert_eq!(verified.older_digest.is_some(), is_long);
+        assert_eq!(verified.older_digest_among([[0; 32], older].into_iter()), Some(older));
+        assert_eq!(verified.older_digest_among([[0; 32], verified.digest].into_iter()), None);
+    }
+}
+
+#[test]
 fn a_payload_verifies_for_its_own_network_only() {
     for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
         let never = WallMs(u64::MAX);

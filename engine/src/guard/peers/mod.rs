@@ -223,7 +223,7 @@ impl Peers {
                 // quarantine, because in the watermark they would refuse every other peer too.
                 if peer.regime == Regime::Migrates {
                     let ahead_of = |now: WallMs| peer.stamped_before.0.saturating_sub(now.0);
-                    // A low reading of the clock counts only for the retention.
+                    // However low a reading of the clock was, the peer is told to wait at most the retention.
                     let doubt_ms = ahead_of(self.clock.earliest_now()).min(RETENTION_MS);
                     let left_ms = ahead_of(self.clock.now()).max(doubt_ms);
                     if left_ms > 0 && !self.forgets_at_any_time() {

@@ -28,7 +28,7 @@ use std::sync::atomic::Ordering;
 /// How often a group is staged. A full disk may have space for single mails, but never for the group.
 const GROUP_ATTEMPTS: u32 = 2;
 
-/// After this many groups were cancelled, passes have no group until one of them finishes.
+/// After this many groups were cancelled, passes have no group until one of them dispatches mail and finishes.
 const MOST_CANCELLED_GROUPS: u32 = 2;
 
 /// If not all mail fits into custody, the group leaves this many entries free. The application can then take mail
@@ -81,6 +81,7 @@ pub(super) struct DrainPass<'a, Tag, A, D> {
     failed_batches: u64,
     /// The admitted mail that is not dispatched yet.
     admitted: VecDeque<(DueMail<Tag>, VerdictKind)>,
+    has_dispatched: bool,
 }
 
 /// After a cancellation, the next pass delivers the mail.
@@ -109,6 +110,7 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
             staged: Vec::new(),
             failed_batches: 0,
             admitted: VecDeque::new(),
+            has_dispatched: false,
         }
     }
 
@@ -122,7 +124,9 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
             }
         }
         self.end_group().await;
-        self.node.cancelled_groups.store(0, Ordering::Relaxed);
+        if self.has_dispatched {
+            self.node.cancelled_groups.store(0, Ordering::Relaxed);
+        }
     }
 
     /// Verifies a mail, and gives its stream a turn.
@@ -270,6 +274,7 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
         while let Some((DueMail { message, tag }, verdict)) = self.admitted.front_mut() {
             self.application.dispatch(tag, message, *verdict).await;
             self.admitted.pop_front();
+            self.has_dispatched = true;
         }
     }
 }

@@ -17,6 +17,7 @@ use crate::units::WallMs;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// Admitting this sequence makes sequence 0 stale.
 const FAR: u64 = 32;
@@ -131,6 +132,20 @@ async fn a_cancelled_group_whose_mail_is_lost_does_not_fill_custody() {
     let taker = Taker(&node, Mutex::new(0));
     node.drain_inbox((0..10).map(other_mail).collect(), &taker, drop).await;
     assert_eq!(*locked(&taker.1), 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn passes_that_never_wait_for_the_disk_still_deliver_mail() {
+    let node = boot(&TestMachine::new(), None).await;
+    drain(&node, [other_mail(0)]).await;
+    let pass = Pass::default();
+    for newest in 0..10 {
+        assert!(node.drain_inbox((0..=newest).map(mail).collect(), &pass, drop).now_or_never().is_none());
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        // This pass finishes, but has nothing to dispatch.
+        drain(&node, [other_mail(0)]).await;
+    }
+    assert_eq!(*locked(&pass.dispatched), Vec::from_iter(0..9));
 }
 
 #[tokio::test]

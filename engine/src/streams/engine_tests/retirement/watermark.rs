@@ -161,7 +161,11 @@ async fn clearing_the_watermark_ends_the_refusals_after_all_clocks_were_ahead() 
     assert!(error.to_string().contains("store clear DIR watermark"), "{error}");
 
     node.machine.crash();
-    crate::store::inspect::clear_watermark(&node.machine.host(), &store_root()).await.unwrap();
+    let host = node.machine.host();
+    let notes = store_root().join("forgotten.notes.txt");
+    host.close(host.create(&notes).await.unwrap());
+    crate::store::inspect::clear_watermark(&host, &store_root()).await.unwrap();
+    host.remove(&notes).await.expect("a file that is no watermark stays");
     node.restart().await;
     assert_eq!(node.verdict(short_lived(BOB, 0)).await, "first");
 }
