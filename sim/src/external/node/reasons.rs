@@ -5,10 +5,9 @@
 
 use crate::external::process::stderr::printable;
 use crate::external::system::secrets::masked;
-use crate::world::run_state::lock;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const MAX_PLAIN_BYTES: usize = 40;
 
@@ -18,6 +17,11 @@ const CHECKSUM_BYTES: usize = 3;
 const MAX_EXPLAINED_ALIASES: usize = 8;
 
 static ALIASES: Mutex<BTreeMap<&'static str, String>> = Mutex::new(BTreeMap::new());
+
+/// Parallel runs share these tables, so one may have to wait for another.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Events and metrics need static names, so each distinct one is leaked once.
 pub fn intern(name: String) -> &'static str {
@@ -49,4 +53,20 @@ pub fn explain_aliases() -> Vec<String> {
         .iter()
         .map(|(alias, reason)| format!("{alias} stands for the reason `{reason:.200}`"))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "parallel runs have a thread each")]
+    fn a_run_waits_for_another_that_is_naming_a_reason() {
+        let other_run = lock(&ALIASES);
+        let run = std::thread::spawn(|| name_of("not plain!".to_owned()));
+        std::thread::sleep(Duration::from_millis(50));
+        drop(other_run);
+        assert!(run.join().unwrap().starts_with("reason-"));
+    }
 }
