@@ -80,6 +80,8 @@ impl<'a> EntrySampler<'a> {
         match field.name.as_str() {
             _ if field.omitted == Omitted::Required => None,
             "at_us" | "down_us" | "number" | "frame.origin" | "frame.sequence" => Some(1_000),
+            // Only the flow's sender has sent the packet with that number.
+            "from" if self.kind.field("number").is_some() => Some(1_000),
             // A fault of the disk mostly waits for its operations, which come in bursts.
             "lasts_us" | "skip" if self.kind.field("skip").is_some() => Some(250),
             // These are valid only for a crash that waits for a step, so they would make most crashes wait.
@@ -96,23 +98,19 @@ impl<'a> EntrySampler<'a> {
 
     fn aimed_node(&mut self, name: &str, aim: Aim) -> u64 {
         let Flow { from: sender, to: receiver, .. } = aim.flow;
+        let other_sender = if sender == SECOND_PEER { PEER } else { SECOND_PEER };
         let has = |name| self.kind.field(name).is_some();
         match name {
             "to" => receiver,
             "from" | "peer" | "of" | "of.origin" | "frame.origin" => sender,
-            "to.origin" | "with.origin" => {
-                if sender == SECOND_PEER {
-                    PEER
-                } else {
-                    SECOND_PEER
-                }
-            }
+            "to.origin" | "with.origin" => other_sender,
             "node" if has("of") => BYSTANDER,
+            // The bystander has no link to the receiver.
             "node" if has("to") => {
                 if self.dice.per_mille(700) {
                     sender
                 } else {
-                    BYSTANDER
+                    other_sender
                 }
             }
             // Only the receiver has a record of its peer, mail, and a busy disk.

@@ -66,6 +66,9 @@ const FAILING_CALLS: [&str; 4] = ["disk-error", "no-space", "failed-flush", "fai
 
 const NEED_WAITING_MAIL: [&str; 3] = ["lost-mail", "mail-lose-one", "mail-unreachable"];
 
+/// These miss a receiver that is still booting, because it has no connections yet.
+const NEED_READY_RECEIVER: [&str; 3] = ["replay", "flood", "signal-flood"];
+
 /// A scenario file. It can be printed at any stage, so it shows the cause if planning panics.
 #[derive(Default)]
 pub struct RandomScript {
@@ -293,6 +296,9 @@ impl RandomScript {
             None
         } else if NEED_WAITING_MAIL.contains(&kind.name.as_str()) {
             Some(work.aim_at_outage(dice)?)
+        } else if NEED_READY_RECEIVER.contains(&kind.name.as_str()) {
+            let aim = work.aim_at_running_node(dice);
+            Some(Aim { at_us: aim.at_us + START_US, ..aim })
         } else {
             Some(work.aim_at_running_node(dice))
         };
