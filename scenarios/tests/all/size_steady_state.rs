@@ -287,7 +287,10 @@ fn bursts_that_do_not_fit_into_the_measured_time_keep_their_rate() {
         "steady-registry --vary registry.max_entries=90..200 --require refused==0 --confirm-seeds 1";
     let result = search(question, settings, exit::SUCCESS);
     assert!(result["last_good"].as_u64().is_some_and(|ids| (110..120).contains(&ids)), "{result}");
-    run("run steady-registry --require held-ids>=110", settings, exit::SUCCESS);
+    // `run` would spread the same bursts over a longer time, unless they have a period.
+    let line = "run steady-registry --require held-ids>=110";
+    run(line, settings, exit::INCOMPLETE);
+    run(line, &format!("{settings} load.period_ms=20s"), exit::SUCCESS);
 }
 
 #[test]

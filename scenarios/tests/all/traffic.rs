@@ -183,7 +183,7 @@ fn a_custody_stall_is_in_the_summary_and_mail_has_latency() {
     let (lead, rest) = printed.split_once(" simulated ").expect("a summary");
     assert!(lead.contains("about 64 untaken mails"), "{printed}");
     assert!(rest.contains("custody was full for up to 7.01 days"), "{printed}");
-    assert!(rest.contains(" mail 15 ") && rest.contains("64 not delivered"), "{printed}");
+    assert!(rest.contains(" mail 12 ") && rest.contains("64 not delivered"), "{printed}");
 }
 
 #[test]

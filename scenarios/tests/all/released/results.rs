@@ -70,7 +70,9 @@ fn the_table_of_limits_keeps_its_fields_and_its_peaks() {
     let budget =
         limits.find(|limit| limit["key"] == "config.store_budget_bytes").expect("the store's budget");
     budget["peak"] = (budget["peak"].as_u64().expect("a number") + 6 * 6).into();
-    let current = stdout_json(&fixtures.run("size scenarios/log.toml --json --jobs 1", exit::SUCCESS));
+    // This is the changelog's step for keeping a scenario's disk.
+    let line = "size scenarios/log.toml --json --jobs 1 --set machines.block_bytes=512";
+    let current = stdout_json(&fixtures.run(line, exit::SUCCESS));
     // The other fields are advice, which may improve.
     let assert_keeps_fields = |current: &Value, released: &Value, pinned: &[&str]| {
         for (name, value) in released.as_object().expect("an object") {

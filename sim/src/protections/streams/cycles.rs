@@ -52,10 +52,8 @@ fn stream_table(load: &Load<'_>) -> Cycle {
 fn may_fill_slot(load: &Load<'_>) -> bool {
     let streams = load.receiver_senders();
     let floor = load.lowest(&CONFIG.slot_floor);
-    if streams > floor && load.is_flooded() {
-        // A flood can fill the pool, and any slot that a sender gets later.
-        return true;
-    }
+    // A flood can take the whole pool.
+    let pool = if load.is_flooded() { 0.0 } else { load.lowest(&CONFIG.slot_pool) };
     let slots = match load.lowest(&CONFIG.slots) {
         0.0 => SlotLimits::for_successors(load.lowest(&CONFIG.successors) as u8).slots.into(),
         slots => slots,
@@ -65,7 +63,7 @@ fn may_fill_slot(load: &Load<'_>) -> bool {
     let peers = f64::from(load.scenario().nodes) + if flows > 0.0 { 0.0 } else { load.senders() };
     let shares_slots = load.value(&RELAYS.relays) > 0.0 || peers > slots;
     let streams_of_slot = if shares_slots { streams } else { flows.max(1.0) };
-    streams_of_slot > floor && streams - floor > load.lowest(&CONFIG.slot_pool)
+    streams_of_slot > floor && streams - floor > pool
 }
 
 fn replay_windows(load: &Load<'_>) -> Cycle {
