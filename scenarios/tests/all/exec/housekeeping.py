@@ -1,5 +1,6 @@
 """Accepts each id once, does one chore for each packet, and exits if that fails. Usage: housekeeping.py CHORE TARGET."""
 
+import contextlib
 import fcntl
 import json
 import os
@@ -46,6 +47,12 @@ def lock() -> None:
         fcntl.flock(file, fcntl.LOCK_EX)
 
 
+def probe() -> None:
+    """Asks whether the process of a pid file still runs."""
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(int(target), 0)
+
+
 CHORES: dict[str, Callable[[], object]] = {
     "archive": archive,
     "rotate": rotate,
@@ -56,6 +63,7 @@ CHORES: dict[str, Callable[[], object]] = {
     "chmod": lambda: Path(target).chmod(0o600),
     "take": lambda: os.read(os.open(target, os.O_RDONLY | os.O_NONBLOCK), 100),
     "stop": lambda: os.kill(int(target), signal.SIGTERM),
+    "probe": probe,
     "unix": lambda: socket.socket(socket.AF_UNIX).connect(target),
 }
 

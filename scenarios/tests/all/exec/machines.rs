@@ -146,6 +146,9 @@ fn a_copy_of_an_allowed_file_is_real_or_refused() {
             );
             assert_eq!([machine.read("logs/log"), machine.read("logs/log.1")], ["newer", "data"]);
         }
+        let in_other_overlay = format!("/var/tmp/groundhog-archive-{}", std::process::id());
+        machine.assert_chore(allow, &format!("{archive} {in_other_overlay}"), exit::INCOMPLETE, ", outside");
+        assert_eq!(machine.read("logs/log"), "newer");
         for neighbour in ["logs/log.1", "logs/link"] {
             for mode in ["remove", "rename"] {
                 let mut command =
@@ -242,6 +245,9 @@ fn pipes_sockets_and_processes_are_out_of_reach_with_and_without_landlock() {
             exit::INCOMPLETE,
             "kill of a process outside",
         );
+        // Landlock refuses the question, and a namespace answers it with no.
+        let probed = machine.command("", &format!("housekeeping.py probe {}", other.id())).output().unwrap();
+        assert!(matches!(probed.status.code(), Some(exit::SUCCESS | exit::INCOMPLETE)), "{probed:?}");
         assert!(other.wait().unwrap().success());
     }
 }

@@ -123,3 +123,15 @@ fn an_unchanged_file_of_the_image_is_not_copied_to_the_output() {
     assert!(project.path("out/exec-0/acted-once-files/state").exists());
     assert_in_no_file(&project, "planted-key");
 }
+
+#[test]
+#[ignore = "needs strace"]
+fn a_secret_in_the_name_of_a_file_is_hidden() {
+    let script = format!("echo cached >\"cache-$API_TOKEN\"\n{}", include_str!("markers.sh"));
+    let project = Project::new().with_file("program.sh", &script);
+    let mut command = project.command("exec --seeds 1 --no-shrink --out out -- sh program.sh nosync");
+    let text = assert_exit(&command.env("API_TOKEN", "planted-token").output().unwrap(), exit::FAILED, "");
+    assert!(!text.contains("planted"), "{text}");
+    assert_exit(&run_in_shell_at(&project.path(""), "grep -rl 'cache-(hidden)' out"), 0, "trace.json");
+    assert_in_no_file(&project, "planted-token");
+}

@@ -4,6 +4,7 @@
 //! [`Loss`]es. An undone operation that left no difference in any file is not a loss.
 
 use super::operation::{Operation, is_within, parent};
+use crate::external::system::secrets::masked_text;
 use crate::ledger::effects::{Effect, EffectCause};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
@@ -152,7 +153,7 @@ impl LossTracker {
             description += &format!(", and {call} does not make it durable");
         }
         Loss {
-            description,
+            description: masked_text(&description),
             path: path.to_owned(),
             operations: vec![lost.number],
             is_mapped,
@@ -178,7 +179,7 @@ fn describe_change(kind: &LostKind, old_path: &str, path: &str) -> String {
 fn describe_damage(effect: &Effect) -> Loss {
     let path = relative_path(&effect.path).to_owned();
     Loss {
-        description: effect.describe(&path),
+        description: masked_text(&effect.describe(&path)),
         path,
         operations: Vec::new(),
         is_mapped: false,

@@ -4,6 +4,7 @@
 //! The trace recorder derives them from system calls, and the `Mirror` applies them
 //! to the simulated disk.
 
+use crate::external::system::secrets::masked_text;
 use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
@@ -128,6 +129,13 @@ impl Operation {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A program may name a file after a secret, as a cache for each key does.
+        f.write_str(&masked_text(&fmt::from_fn(|f| self.describe(f)).to_string()))
+    }
+}
+
+impl Operation {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Create(path) => write!(f, "create {path}"),
             Self::Write { path, offset, bytes, is_synchronous, is_mapped } => {

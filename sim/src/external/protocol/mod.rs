@@ -6,7 +6,7 @@
 pub(super) mod numbering;
 pub(super) mod wire;
 
-use crate::external::system::secrets::{masked, quotation};
+use crate::external::system::secrets::{masked, masked_text, quotation};
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::attacks::respelling::Spelling;
 use serde::de::DeserializeOwned;
@@ -123,7 +123,7 @@ pub trait Answer: DeserializeOwned {
         let object = serde_json::from_slice(line).map(serde_json::Value::Object);
         object.and_then(serde_json::from_value).map_err(|error| {
             // The error can quote a value of the answer.
-            let error = String::from_utf8_lossy(&masked(error.to_string().as_bytes())).into_owned();
+            let error = masked_text(&error.to_string());
             let answer = quotation(&format!("{} ({error:.200})", start_of(line)));
             format!("malformed answer{answer}; expected {}, and logs on stderr", Self::EXPECTED)
         })

@@ -59,6 +59,11 @@ pub fn masked(output: &[u8]) -> Vec<u8> {
     shown
 }
 
+/// Like [`masked`], for text.
+pub fn masked_text(text: &str) -> String {
+    String::from_utf8_lossy(&masked(text.as_bytes())).into_owned()
+}
+
 /// Marks output that an error quotes. Append it to the words that it belongs to.
 pub fn quotation(output: &str) -> String {
     format!("{QUOTATION_MARK}{}{QUOTATION_MARK}", output.replace(QUOTATION_MARK, r"\x00"))

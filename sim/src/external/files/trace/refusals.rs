@@ -88,11 +88,9 @@ impl Recorder {
     }
 
     fn check_signal(&mut self, call: &Call<'_>, result: Value<'_>) {
-        // Signal 0 only tests whether a process exists.
-        if call.argument(1).text == "0" {
-            return;
-        }
+        // Signal 0 tests whether a process exists, which is usually one of an earlier boot.
         let is_stranger = call.name == "kill"
+            && call.argument(1).text != "0"
             && call.argument(0).number().is_ok_and(|id| id > 0 && !self.tasks.has_seen(id));
         let is_hidden = is_stranger && Confinement::active().is_some_and(Confinement::hides_processes);
         if is_hidden || result.has_flag("EPERM") {

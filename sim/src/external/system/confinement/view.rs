@@ -109,18 +109,15 @@ impl View {
 
 /// The directories for temporary files, the user's home and the current directory.
 ///
-/// A program may copy allowed data elsewhere and then remove it. No overlay may swallow that copy, so only temporary
-/// directories have one then, and only if they hold none of the data.
+/// A program may copy allowed data elsewhere and then remove it. No overlay may swallow that copy, so there are none then.
 fn layered_directories(allowed: &Allowed) -> io::Result<SortedSet<PathBuf>> {
-    let mut wanted = Vec::from(TEMPORARY_DIRECTORIES.map(PathBuf::from));
-    if !allowed.has_data {
-        wanted.push(std::env::current_dir()?);
-        wanted.extend(std::env::home_dir());
+    if allowed.has_data {
+        return Ok(SortedSet::new());
     }
-    let can_be_layered = |directory: &PathBuf| {
-        let has_data = allowed.has_data && allowed.paths.iter().any(|path| path.starts_with(directory));
-        !has_data && !Path::new(SHARED_MEMORY).starts_with(directory)
-    };
+    let mut wanted = Vec::from(TEMPORARY_DIRECTORIES.map(PathBuf::from));
+    wanted.push(std::env::current_dir()?);
+    wanted.extend(std::env::home_dir());
+    let can_be_layered = |directory: &PathBuf| !Path::new(SHARED_MEMORY).starts_with(directory);
     Ok(wanted.iter().flat_map(fs::canonicalize).filter(can_be_layered).collect())
 }
 
