@@ -63,6 +63,8 @@ pub struct Arrivals {
     names: Vec<String>,
     layout: Layout,
     unit_us: Option<f64>,
+    /// The bytes in the unit of a size that has no suffix, if its column names one.
+    size_unit: Option<i128>,
     /// The column that each field was first read from.
     read_columns: BTreeMap<Field, String>,
     unread_columns: BTreeSet<String>,
@@ -96,7 +98,7 @@ impl Arrivals {
     }
 
     /// Chooses the columns from the first rows.
-    pub fn learn_columns(&mut self, rows: &[NamedRow<'_>]) {
+    pub fn learn_columns(&mut self, rows: &[NamedRow<'_>]) -> Result<(), String> {
         match self.server {
             Some(server) => self.columns.adopt(server, rows),
             None => {
@@ -104,8 +106,10 @@ impl Arrivals {
                 if !self.columns.has_stated_amount {
                     self.numeric_columns = hidden_load::numeric_columns(&self.columns, rows);
                 }
+                hidden_load::check_sizes(&self.columns, rows)?;
             }
         }
+        Ok(())
     }
 
     /// Names the values of the following rows.
@@ -115,6 +119,7 @@ impl Arrivals {
         }
         self.names = names.to_vec();
         self.layout = self.columns.layout(names)?;
+        self.size_unit = self.layout.get(&Field::Size).map(|index| hidden_load::size_unit(&names[*index]));
         let Some(time_index) = self.layout.get(&Field::Time) else { return Ok(()) };
         self.last_time = None;
         self.unit_us = match self.columns.time_format {
@@ -324,7 +329,10 @@ impl Arrivals {
     }
 
     fn read_size(&mut self, text: &str) -> Result<u32, String> {
-        let bytes = whole_number(text, Field::Size, Unit::Bytes(1))?;
+        let bytes = match (self.size_unit, decimal_number(text)) {
+            (Some(unit @ 2..), Some(number)) => (number * unit as f64).round() as u64,
+            _ => whole_number(text, Field::Size, Unit::Bytes(1))?,
+        };
         let max_bytes = TRAFFIC.bytes.range.end().unsigned_abs();
         if bytes > max_bytes {
             return Err(format!(

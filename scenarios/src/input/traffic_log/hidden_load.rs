@@ -1,5 +1,5 @@
 //! Refuses a log whose ignored fields may hold the load, until the user has stated what a row stands for. Such a log
-//! would be read as one message for each row, which can be thousands of times too little.
+//! would be read as one small message for each row, which can be thousands of times too little.
 
 use super::arrivals::TimedRow;
 use super::columns::{AMOUNT_ADVICE, Columns, Field, NamedRow, is_value, numbers_rows};
@@ -27,8 +27,56 @@ const DETAILS: [&str; 16] = [
 /// What an export calls its list of rows, besides the usual names of a count.
 const LISTS: [&str; 8] = ["data", "rows", "records", "items", "entries", "results", "logs", "values"];
 
+/// The words in the name of a size, apart from its unit.
+const SIZES: [&str; 4] = ["size", "bytes", "length", "len"];
+
+/// The words in the name of a size that belongs to the answer to a message.
+const ANSWERS: [&str; 7] = ["response", "resp", "res", "reply", "sent", "out", "written"];
+
+const SIZE_UNITS: [(&str, i128); 4] = [("kb", 1_000), ("kib", 1 << 10), ("mb", 1_000_000), ("mib", 1 << 20)];
+
 /// The columns of the first `rows` that no field reads, and that could be a number of messages.
 pub fn numeric_columns(columns: &Columns, rows: &[NamedRow<'_>]) -> Vec<String> {
+    unread_numbers(columns, rows).into_iter().filter(|name| !is_detail(name)).map(quoted).collect()
+}
+
+/// Fails if no column is read as the size, although one of the first `rows` is named like a size.
+pub fn check_sizes(columns: &Columns, rows: &[NamedRow<'_>]) -> Result<(), String> {
+    let has_size = |(names, _): &NamedRow<'_>| columns.fields_of(names).contains(&Some(Field::Size));
+    if columns.is_named(Field::Size) || rows.iter().any(has_size) {
+        return Ok(());
+    }
+    let is_size = |name: &&str| {
+        let has_word = |list| words(name).any(|word| keywords::find(word, list).is_some());
+        (has_word(&SIZES) || size_unit(name) > 1) && !has_word(&ANSWERS)
+    };
+    let Some(name) = unread_numbers(columns, rows).into_iter().find(is_size) else { return Ok(()) };
+    Err(format!(
+        "{} may be the size of a message; set {} if it is, or else traffic.columns=size=",
+        quoted(name),
+        quote(&format!("traffic.columns=size={name}")),
+    ))
+}
+
+/// The bytes in the unit that the name of a column has.
+pub fn size_unit(name: &str) -> i128 {
+    // A unit such as `KiB` has humps of its own.
+    let mut words = name.split(|next: char| !next.is_alphanumeric()).chain(words(name));
+    let unit_of = |word| SIZE_UNITS.iter().find(|(unit, _)| keywords::is_same(word, unit));
+    words.find_map(unit_of).map_or(1, |(_, bytes)| *bytes)
+}
+
+/// Splits a name at its separators and its humps.
+fn words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(|next: char| !next.is_ascii_alphanumeric()).flat_map(|part| {
+        let humps =
+            part.as_bytes().chunk_by(|one, next| !one.is_ascii_lowercase() || !next.is_ascii_uppercase());
+        humps.filter_map(|hump| str::from_utf8(hump).ok())
+    })
+}
+
+/// The columns of numbers that no field reads, without those that hold times, flags or the numbers of the rows.
+fn unread_numbers<'r>(columns: &Columns, rows: &'r [NamedRow<'_>]) -> Vec<&'r str> {
     let mut values_by_name = BTreeMap::<&str, Vec<&str>>::new();
     let mut fields = Vec::new();
     let mut fields_are_of: &[String] = &[];
@@ -43,15 +91,14 @@ pub fn numeric_columns(columns: &Columns, rows: &[NamedRow<'_>]) -> Vec<String> 
             }
         }
     }
-    values_by_name.retain(|name, values| {
+    values_by_name.retain(|_, values| {
         let numbers = Vec::from_iter(values.iter().filter_map(|value| number(value)));
         2 * numbers.len() > rows.len()
             && numbers.iter().any(|number| *number > 1.0)
             && !values.iter().all(|value| is_timestamp(value))
             && !numbers_rows(values)
-            && !is_detail(name)
     });
-    values_by_name.into_keys().map(quoted).collect()
+    values_by_name.into_keys().collect()
 }
 
 /// Either comma may separate thousands.

@@ -122,3 +122,24 @@ fn following_a_warning_ends_it() {
     columns.time_format = TimeFormat::parse("ms").unwrap();
     assert_eq!(parse(short.as_bytes(), &columns, &Period::default()).unwrap().doubts, "");
 }
+
+#[test]
+fn a_column_that_is_named_like_a_size_is_asked_about_and_read_in_its_unit() {
+    let log = |name| table(&format!("time,user,{name}"), 9, |row| format!("{},a,250", row * row));
+    let first_size = |name, columns: &str| read(&log(name), columns).unwrap().log.rows[0].bytes;
+    for (name, bytes) in [
+        ("message_size", 250),
+        ("bytesIn", 250),
+        ("size_kb", 250_000),
+        ("Size (KiB)", 256_000),
+        ("bodyKB", 250_000),
+    ] {
+        let error = read(&log(name), "").unwrap_err();
+        assert!(error.contains(&format!("traffic.columns=size={name}")), "{error}");
+        assert_eq!(first_size(name, &format!("size={name}")), Some(bytes), "{name}");
+        assert_eq!(first_size(name, "size="), None);
+    }
+    for name in ["body_bytes_sent", "responseSize", "silence"] {
+        assert_eq!(first_size(name, ""), None, "{name}");
+    }
+}

@@ -106,7 +106,7 @@ impl Rows {
         let rows = Vec::from_iter(
             texts.iter().filter_map(|text| format.split(text, &arrivals.columns, server).ok()?),
         );
-        arrivals.learn_columns(&rows);
+        arrivals.learn_columns(&rows)?;
         if let Format::Pattern(pattern) = &format {
             arrivals.set_names(&pattern.groups)?;
         }
