@@ -108,7 +108,7 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
 }
 
 /// Who was out of service for an hour or more, and until when.
-fn long_outage(measured: &Measurements<'_>) -> Option<String> {
+pub(crate) fn long_outage(measured: &Measurements<'_>) -> Option<String> {
     let (kind, recovery) = measured.recoveries().max_by_key(|(_, recovery)| recovery.value)?;
     let who = match measured.out_of_service[..] {
         _ if recovery.value < LONG_OUTAGE_NS => return None,

@@ -21,6 +21,13 @@ const CLOSE_PERCENT: u8 = 75;
 const MANY_DIVISOR: u64 = 20;
 
 impl SummaryWriter {
+    /// Names a long outage, in a summary that has no headline for it.
+    pub(super) fn outage(&mut self, totals: &Totals) {
+        if let Some(outage) = overview::long_outage(&totals.measurements()) {
+            self.item("long outage", &outage);
+        }
+    }
+
     /// Writes the description, main results and tables of one scenario. `descriptions` maps the names of
     /// scenarios to their descriptions. `real_time_suffix`, which may be empty, ends the `simulated` line.
     ///

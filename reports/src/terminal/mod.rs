@@ -63,6 +63,8 @@ fn single_run_summary(
     if report.exit == Exit::Passed {
         let explanation = overview::explain_pass(plan, totals);
         writer.paragraph(&format!("{}.", overview::capitalised(&explanation)));
+    } else {
+        writer.outage(totals);
     }
     if !plan.swarm.is_empty() {
         writer.item("swarm", &describe_swarm(&plan.swarm));
@@ -90,6 +92,7 @@ fn campaign_summary(
         let totals = &scenario.totals;
         writer.verdict_row(&totals.scenario, scenario.row_verdict(), &describe_scenario_seeds(totals));
         if totals.seeds > 0 && shows_metrics {
+            writer.outage(totals);
             writer.scenario_metrics(totals, descriptions, "");
             if options.verbose {
                 writer.section(&scenario_coverage_table(scenario));

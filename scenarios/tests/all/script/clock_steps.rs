@@ -101,8 +101,10 @@ fn the_headline_names_a_node_that_a_long_error_has_put_out_of_service() {
     entries.push("do = 'clock-step', at_us = '1s', node = 3, by_ms = '365d'");
     entries.push("do = 'send', at_us = '20s', node = 3, to = 0, count = 25, every_us = '400s'");
     entries.push("do = 'clock-step', at_us = '170min', node = 3, by_ms = '-365d'");
-    let text =
-        Scripted::new("protection = 'guard'", &entries).assert("run test.toml", exit::SUCCESS, "PASSED");
+    let folder = Scripted::new("protection = 'guard'", &entries);
+    folder.assert("run test.toml --seeds 2", exit::SUCCESS, "node 0 was out of service");
+    folder.assert("run test.toml --require refused==0", exit::METRIC_MISSED, "node 0 was out of service");
+    let text = folder.assert("run test.toml", exit::SUCCESS, "PASSED");
     let text = Vec::from_iter(text.split_whitespace()).join(" ");
     assert!(text.contains("but node 0 was out of service for some senders until 36"), "{text}");
     assert!(text.contains("days after the clock step") && !text.contains("every node recovered"), "{text}");
