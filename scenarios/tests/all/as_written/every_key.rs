@@ -14,7 +14,7 @@ use std::process::Output;
 
 const BASE: &str = "nodes = 12\ntime.chaos_ms = '40s'\nlinks.hubs = 2\nlinks.chords = 40\nload.bursts = 12\n";
 
-/// A key can need another one, which needs a third.
+/// A key can need other keys, and also steady traffic or hubs.
 const MAX_REMEDIES: usize = 4;
 
 /// A chance may not come up in one plan.
@@ -130,13 +130,13 @@ fn is_set(key: &Value, settings: &[String]) -> bool {
     settings.iter().any(|setting| setting.split('=').next() == key.as_str())
 }
 
-/// The setting that a plan suggests, if it has left the key of one of the `settings` unused.
-fn enabling_setting(plan: &Value, settings: &[String]) -> Option<String> {
+/// The settings that a plan suggests, if it has left the key of one of the `settings` unused.
+fn enabling_settings(plan: &Value, settings: &[String]) -> Option<Vec<String>> {
     let mut unused = list(plan, "groundhog_adjusted").iter().filter(|adjusted| adjusted["applied"].is_null());
     unused.find_map(|adjusted| {
-        let setting = adjusted["remedy"].as_str()?.strip_prefix("set ")?;
-        let is_plain = !setting.contains(' ') && setting.contains('=');
-        (is_plain && is_set(&adjusted["key"], settings)).then(|| setting.to_owned())
+        let enablers = adjusted["remedy"].as_str()?.strip_prefix("set ")?.split(" and ");
+        let is_plain = enablers.clone().all(|setting| !setting.contains(' ') && setting.contains('='));
+        (is_plain && is_set(&adjusted["key"], settings)).then(|| enablers.map(str::to_owned).collect())
     })
 }
 
@@ -169,8 +169,8 @@ fn check(folder: &Folder, key: &Key, value: i64) -> Result<bool, String> {
             _ => return Err(format!("{settings:?}: {}", stderr(&output))),
         }
         let plan = stdout_json(&output);
-        match enabling_setting(&plan, &settings) {
-            Some(enabler) if settings.len() <= MAX_REMEDIES => settings.insert(0, enabler),
+        match enabling_settings(&plan, &settings) {
+            Some(enablers) if settings.len() <= MAX_REMEDIES => settings = [enablers, settings].concat(),
             _ => break plan,
         }
     };
@@ -190,6 +190,25 @@ fn check(folder: &Folder, key: &Key, value: i64) -> Result<bool, String> {
     let is_applied = shows(&plan, &plan_of(0, &contrast), key, value)
         || (Trace::of(key) == Trace::Difference && (1..MAX_SEEDS).any(shows_in));
     if is_applied { Ok(true) } else { Err(format!("{settings:?} is not in the plan")) }
+}
+
+#[test]
+fn one_remedy_names_every_key_that_an_unused_one_needs() {
+    let folder = scenario(super::STAR);
+    for setting in [
+        "mail.away_ms=800",
+        "mail.overtaking=1",
+        "mail.flood_mails=128",
+        "clocks.corrected_after_us=400000",
+        "adversaries.flood_wave_ms=10000",
+        "load.copy_every_us=600000",
+        "load.cancel_after_us=600",
+    ] {
+        let mut settings = vec![setting.to_owned()];
+        let plan = |settings: &[String]| stdout_json(&run(&folder, "plan mine.toml", settings));
+        settings.extend(enabling_settings(&plan(&settings), &settings).expect("the key is unused"));
+        assert_eq!(enabling_settings(&plan(&settings), &settings), None, "{settings:?}");
+    }
 }
 
 #[test]

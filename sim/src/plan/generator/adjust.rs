@@ -156,25 +156,49 @@ impl Draft {
         }
     }
 
-    /// Reports the keys at `paths` as unused if all the keys in `any_of` are off.
+    /// Reports the keys at `paths` as unused if all the keys in `any_of` are off. The remedy names every setting that
+    /// such a key lacks, so that following it once is enough.
     pub(crate) fn check_dependency(&self, paths: &[&str], any_of: &[&str]) {
-        let vocabulary = self.scenario.protection.vocabulary();
-        let enablers: Vec<&Key> = vocabulary.keys().filter(|key| any_of.contains(&key.path)).collect();
+        if self.missing_enabler(any_of, &[]).is_none() {
+            return;
+        }
+        for key in self.scenario.protection.vocabulary().keys().filter(|key| paths.contains(&key.path)) {
+            let mut enablers = Vec::new();
+            self.add_enablers_of(key, &mut enablers);
+            self.add_enabler(any_of, &mut enablers);
+            let settings =
+                enablers.iter().map(|enabler| format!("{}={}", enabler.path, example_value(enabler)));
+            self.report_unused(&[key.path], &format!("set {}", Vec::from_iter(settings).join(" and ")));
+        }
+    }
+
+    /// The key to set if all of `any_of` are off, and none of them is `planned` to be set.
+    fn missing_enabler(&self, any_of: &[&str], planned: &[&Key]) -> Option<&'static Key> {
+        // `any_of` lists the most direct choice first, but may include keys of other protections.
+        let find = |path: &&str| self.scenario.protection.vocabulary().keys().find(|key| key.path == *path);
+        let enablers = Vec::from_iter(any_of.iter().filter_map(find));
         // A key is off at its minimum, or at 0 if it can be negative.
         let is_off = |key: &&Key| {
             let off_value = (*key.range.start()).max(0);
             largest_magnitude(&self.scenario.distribution(key)) == off_value
+                && planned.iter().all(|other| other.path != key.path)
         };
-        // The remedy suggests one key to set. `any_of` lists the most direct choice first, but may include
-        // keys of other protections, so take the first one that this protection has.
-        let first_enabler = any_of.iter().find_map(|path| enablers.iter().find(|key| key.path == *path));
-        if let Some(first_enabler) = first_enabler
-            && enablers.iter().all(is_off)
-        {
-            self.report_unused(
-                paths,
-                &format!("set {}={}", first_enabler.path, example_value(first_enabler)),
-            );
+        if enablers.iter().all(is_off) { enablers.first().copied() } else { None }
+    }
+
+    fn add_enabler(&self, any_of: &[&str], planned: &mut Vec<&'static Key>) {
+        if let Some(enabler) = self.missing_enabler(any_of, planned) {
+            planned.push(enabler);
+            self.add_enablers_of(enabler, planned);
+        }
+    }
+
+    fn add_enablers_of(&self, key: &Key, planned: &mut Vec<&'static Key>) {
+        for any_of in [key.needs, key.also_needs] {
+            self.add_enabler(&Vec::from_iter(any_of.iter().map(|key| key.path)), planned);
+        }
+        if let Some(kind) = &key.kind {
+            self.add_enabler(kind.with, planned);
         }
     }
 

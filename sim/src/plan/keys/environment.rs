@@ -48,9 +48,9 @@ declare! {
         signature_ns = 20_000, WORK_NS;
         /// Time to verify a signature, in nanoseconds.
         verification_ns = 53_000, WORK_NS;
-        /// Time to hash 1,024 bytes, in nanoseconds.
+        /// Time to hash 1,024 bytes, in nanoseconds. Registry and receipts hash no payload, so include that in `handler_ns`.
         hash_kib_ns = 2_500, 0..=100_000_000;
-        /// Time to encode or decode 1,024 bytes, in nanoseconds.
+        /// Time to encode or decode 1,024 bytes, in nanoseconds. Among the built-in protections, only streams take that time.
         code_kib_ns = 600, 0..=100_000_000;
         /// Time that the application takes to handle a message, in nanoseconds.
         handler_ns = 20_000, WORK_NS;
