@@ -15,7 +15,7 @@ use crate::totals::{InvariantViolations, Totals};
 use groundhog_sim::invariants::MOST_VIOLATIONS_PER_INVARIANT;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Crypto;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// All chapters of one scenario. `run` is set in the report of a single run, which has extra chapters.
@@ -57,7 +57,7 @@ pub(super) fn scenario_chapters<'r>(
 }
 
 /// The overview chapter: injected bugs, the size of the runs, their load and, for a single run, its plan.
-fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
+fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Html {
     let mut entries = vec![
         ("Simulated", html! { (describe_size(totals)) }),
         ("Messages", html! { (describe_messages(totals)) }),
@@ -109,7 +109,7 @@ pub(super) fn lower_bound_prefix<'v>(
 }
 
 /// The first violation of each invariant and, for a single run, a collapsed list of all violations.
-fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
+fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Html {
     let invariant_row = |violated: &InvariantViolations| {
         let InvariantViolations { invariant, violations, first_seed, first, .. } = violated;
         let seed_prefix = if outcome.is_none() { format!("seed {first_seed}, ") } else { String::new() };

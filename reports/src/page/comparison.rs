@@ -8,7 +8,7 @@ use crate::format::count;
 use crate::overview::{capitalised, per_second};
 use crate::plot::{self, BarPair, Charts, LatencySeries};
 use crate::sections::Section;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ fn scenario(
     pair: &ScenarioPair<'_>,
     sides: &[Side<'_>; 2],
     charts: &mut Charts,
-) -> Markup {
+) -> Html {
     pair.scenario.clone_into(&mut charts.prefix);
     let [before, after] = sides.each_ref().map(|side| html! { code { (side.metrics.command) } });
     let changes = Section::plain(vec!["", "before", "after", "change"], comparison.largest_changes(&[pair]));
@@ -68,7 +68,7 @@ fn scenario(
     }
 }
 
-fn latency(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
+fn latency(sides: &[Side<'_>; 2], charts: &mut Charts) -> Html {
     let mut series = Vec::new();
     let mut missing = Vec::new();
     for (colour_index, (name, side)) in SIDES.into_iter().zip(sides).enumerate() {
@@ -83,7 +83,7 @@ fn latency(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
     }
 }
 
-fn throughput(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
+fn throughput(sides: &[Side<'_>; 2], charts: &mut Charts) -> Html {
     // Bars hold whole numbers, and a rate per second can be below one.
     const S_PER_HOUR: f64 = 3_600.0;
     let [Some(before), Some(after)] = sides.each_ref().map(|side| side.metrics.throughput()?.rates()) else {
@@ -97,7 +97,7 @@ fn throughput(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
 }
 
 /// A pair of bars for each kind of fault that had a cost on either side, and a table with the details.
-fn costs(sides: &[Side<'_>; 2], charts: &mut Charts) -> Markup {
+fn costs(sides: &[Side<'_>; 2], charts: &mut Charts) -> Html {
     let kinds: BTreeSet<&str> = sides.iter().flat_map(|side| side.metrics.kinds_of_fault()).collect();
     let cost = |kind: &str, column: &str| sides.each_ref().map(|side| side.metrics.cost(kind, column));
     let total = |kind: &str| {

@@ -8,10 +8,10 @@ use crate::report::Run;
 use crate::totals::Totals;
 use groundhog_sim::figures::Span;
 use groundhog_sim::units::SimTime;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// `run` is set in the report of a single run, which also says when each kind struck.
-pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Markup {
+pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Html {
     let effects = effects(totals);
     let mut table = cost_table(&effects, /* is_detailed */ true);
     for row in &mut table.rows {

@@ -8,12 +8,12 @@ use crate::plot::style_sheet;
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
 use crate::timeline::Timeline;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 const STYLE: &str = include_str!("style.css");
 
 /// Wraps `body` in a complete HTML document.
-pub(super) fn page(title: &str, body: &Markup) -> String {
+pub(super) fn page(title: &str, body: &Html) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -22,7 +22,7 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
                 title { (title) " \u{2013} Groundhog" }
-                style { (PreEscaped(STYLE)) (PreEscaped(filter_rules())) (PreEscaped(style_sheet())) }
+                style { (Html::from_already_escaped_const(STYLE)) (Html::from_already_escaped(filter_rules())) (Html::from_already_escaped(style_sheet())) }
             }
             body { (body) }
         }
@@ -31,7 +31,7 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
 }
 
 /// The line under the title.
-pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
+pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Html {
     let class = verdict.tone.map_or("", Tone::css_class);
     html! { p.verdict.(class) { b { (verdict.text) } (explanation) } }
 }
@@ -41,7 +41,7 @@ pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
 ///
 /// A diagram has only some events of its run. Each of `timelines` is a diagram plus further events, which are
 /// hidden by default. A failure is shown with the timeline of its diagram, if there is one.
-pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
+pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Html {
     let sorted = worst_first(failures);
     let boxes: Vec<&[&Failure]> = sorted.chunk_by(|one, next| are_unfinished_together(one, next)).collect();
     // Only the first diagram starts expanded.
@@ -77,7 +77,7 @@ pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
 }
 
 /// The failures that an older build has too.
-pub(super) fn known_failures(known: &[Failure]) -> Markup {
+pub(super) fn known_failures(known: &[Failure]) -> Html {
     html! {
         h2.part { "Known failures" }
         p.note { "The last good run would have had these, or they were accepted, so they do not change the verdict." }
@@ -93,7 +93,7 @@ pub(super) fn known_failures(known: &[Failure]) -> Markup {
 }
 
 /// The failures that were shrunk, and then the heading of the rest of the report, whose nodes and times differ.
-pub(super) fn minimal_cases(mut shrunk: Vec<Failure>, timelines: &[Timeline], is_single_run: bool) -> Markup {
+pub(super) fn minimal_cases(mut shrunk: Vec<Failure>, timelines: &[Timeline], is_single_run: bool) -> Html {
     for failure in &mut shrunk {
         // These are violations of the original run, which has a chapter for them.
         failure.details.retain(|(label, _)| *label != Failure::ALSO_VIOLATED);
@@ -120,7 +120,7 @@ fn has_plan_detail(failure: &Failure) -> bool {
     failure.details.iter().any(|(label, _)| *label == Failure::PLAN)
 }
 
-fn failure_details(failure: &Failure) -> Markup {
+fn failure_details(failure: &Failure) -> Html {
     let failure = failure.without_output();
     let entries: Vec<_> =
         failure.shown_details().map(|(label, text)| (*label, detail(label, text))).collect();
@@ -128,7 +128,7 @@ fn failure_details(failure: &Failure) -> Markup {
 }
 
 /// The value of a failure's detail. Its lines are separate items.
-fn detail(label: &str, text: &str) -> Markup {
+fn detail(label: &str, text: &str) -> Html {
     if label == Failure::SCENARIO_FILE {
         return html! { pre { (text) } };
     }
@@ -136,7 +136,7 @@ fn detail(label: &str, text: &str) -> Markup {
 }
 
 /// A definition list.
-pub(super) fn facts(entries: &[(&str, Markup)]) -> Markup {
+pub(super) fn facts(entries: &[(&str, Html)]) -> Html {
     html! { dl.facts { @for (term, definition) in entries { dt { (term) } dd { (definition) } } } }
 }
 
@@ -147,7 +147,7 @@ const MAX_ROWS: usize = 500;
 const MANY_COLUMNS: usize = 5;
 
 /// The note and the table of a section.
-pub(super) fn section(section: &Section) -> Markup {
+pub(super) fn section(section: &Section) -> Html {
     let Section { note, headings, rows, .. } = section;
     html! {
         @if !rows.is_empty() && !note.is_empty() { p.note { (note) } }
@@ -156,7 +156,7 @@ pub(super) fn section(section: &Section) -> Markup {
 }
 
 /// A table in which percentages have a bar and verdicts have a colour.
-pub(super) fn table(headings: &[&str], rows: &[Vec<StyledCell>]) -> Markup {
+pub(super) fn table(headings: &[&str], rows: &[Vec<StyledCell>]) -> Html {
     let is_wide = headings.len() >= MANY_COLUMNS;
     html! {
         @if rows.is_empty() { p.none { "None." } } @else {

@@ -11,7 +11,7 @@ use crate::totals::Totals;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::internal::latency::{LADDER, Percentile, percentile};
 use groundhog_sim::internal::metrics::UTILISATION;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// One number, with its name above it and a remark below.
 pub(super) struct Headline {
@@ -32,7 +32,7 @@ impl Headline {
     }
 }
 
-pub(super) fn row(headlines: &[Headline]) -> Markup {
+pub(super) fn row(headlines: &[Headline]) -> Html {
     html! {
         @if !headlines.is_empty() {
             dl.headlines {
@@ -45,7 +45,7 @@ pub(super) fn row(headlines: &[Headline]) -> Markup {
 }
 
 /// The numbers of one scenario. Those that its runs did not measure are left out.
-pub(super) fn of_scenario(totals: &Totals) -> Markup {
+pub(super) fn of_scenario(totals: &Totals) -> Html {
     let mut headlines = Vec::new();
     headlines.extend(delivered(totals.dispatched, totals.intended));
     headlines.extend(throughput(totals));
@@ -59,7 +59,7 @@ pub(super) fn of_scenario(totals: &Totals) -> Markup {
 }
 
 /// The numbers of several scenarios. Their rates and latencies cannot be combined.
-pub(super) fn of_scenarios(scenarios: &[ScenarioFacts]) -> Markup {
+pub(super) fn of_scenarios(scenarios: &[ScenarioFacts]) -> Html {
     let total = |field: fn(&Totals) -> u128| {
         let sum: u128 = scenarios.iter().map(|scenario| field(&scenario.totals)).sum();
         u64::try_from(sum).unwrap_or(u64::MAX)

@@ -13,7 +13,7 @@ use crate::history::{
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +66,7 @@ pub(crate) fn history_page(nights: &[NightlyRun], known: &[KnownPeriod<'_>], cha
             (unless_empty("Coverage points", missed_coverage(nights)))
             (unless_empty("Slowest detections", slowest_detections(nights)))
         }
-        script { (PreEscaped(AGE_SCRIPT)) }
+        script { (Html::from_already_escaped_const(AGE_SCRIPT)) }
     };
     page(&title, &body)
 }
@@ -131,7 +131,7 @@ fn known_periods(known: &[KnownPeriod<'_>]) -> Section {
 }
 
 /// Charts of latency, throughput, requirements, seeds, failures and coverage points, with one value for each nightly run.
-pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
+pub(super) fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Html {
     let series = |name: &'static str, value_of: fn(&NightlyRun) -> u64| NightlySeries {
         name: name.to_owned(),
         values: nights.iter().map(value_of).map(Some).collect(),
@@ -238,7 +238,7 @@ fn slowest_detections(nights: &[NightlyRun]) -> Section {
 
 /// A row for each scenario, with its totals over all nightly runs. Those that ran in the latest one and never
 /// failed are folded into one line.
-fn scenario_totals(nights: &[NightlyRun]) -> Markup {
+fn scenario_totals(nights: &[NightlyRun]) -> Html {
     let names: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
     let mut passing_rows = Vec::new();
     let mut passing_seeds = 0_u64;

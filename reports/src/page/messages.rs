@@ -6,7 +6,7 @@ use crate::messages::{fault_kind, latency_ns, outcome};
 use crate::overview::format_period;
 use crate::report::FollowCommand;
 use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 const MAX_SLOWEST: usize = 5;
 const MAX_PER_CAUSE: usize = 3;
@@ -26,7 +26,7 @@ impl Group<'_> {
     }
 }
 
-pub(super) fn chapter(log: &MessageLog, command: FollowCommand<'_>) -> Markup {
+pub(super) fn chapter(log: &MessageLog, command: FollowCommand<'_>) -> Html {
     let mut slowest: Vec<&MessageRecord> = Vec::new();
     let mut groups: Vec<Group<'_>> = Vec::new();
     for record in log.records() {

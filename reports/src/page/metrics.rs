@@ -15,7 +15,7 @@ use groundhog_sim::internal::metrics::TimeSpent;
 use groundhog_sim::metrics::STEADY_LATENCY;
 use groundhog_sim::units::SimTime;
 use hdrhistogram::Histogram;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Two latencies look alike on a logarithmic axis if, at each quantile, they differ by at most one part in its
 /// divisor. The tail may differ more, because it consists of a few samples.
@@ -63,7 +63,7 @@ pub(super) fn metric_chapters(
 }
 
 /// The tables of counters that are not empty, and the table of faults, side by side.
-fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
+fn counter_columns(counters: &[Section], totals: &Totals) -> Html {
     let faults =
         counts_with_shares("faults", &totals.faults).with_id_and_title("faults", "Faults that struck");
     let tables = counters.iter().chain([&faults]).filter(|table| !table.rows.is_empty());
@@ -98,7 +98,7 @@ fn latency_chapter(
     latencies: &ByName<Latency>,
     is_repeated: bool,
     charts: &mut Charts,
-) -> Markup {
+) -> Html {
     let corrected_title = format!("{} from the intended send time (corrected)", table.title);
     let uncorrected_title = format!("{} from the actual send time (uncorrected)", table.title);
     let uncorrected = latencies.values().map(|latency| &latency.from_sent).collect();
@@ -127,7 +127,7 @@ fn latency_charts(
     latencies: &ByName<Latency>,
     histogram_of: fn(&Latency) -> &Histogram<u64>,
     charts: &mut Charts,
-) -> Markup {
+) -> Html {
     let mut series = Vec::new();
     for (colour_index, (name, latency)) in latencies.iter().enumerate() {
         series.push(LatencySeries { colour_index, name, histogram: histogram_of(latency) });
@@ -177,13 +177,13 @@ pub(super) fn time_spent(totals: &Totals, charts: &mut Charts) -> Option<Chapter
     Some(("Where the time goes", markup))
 }
 
-fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {
+fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Html {
     let note = "Limits show the highest use on any node. A limit drawn as dots was read only at those times.";
     over_time(run, &plot::metrics_over_time(run), note, charts)
 }
 
 /// Renders charts over simulated time, followed by `note`, and by a remark if they end before the run did.
-fn over_time((_, outcome): Run<'_>, time_charts: &TimeCharts, note: &str, charts: &mut Charts) -> Markup {
+fn over_time((_, outcome): Run<'_>, time_charts: &TimeCharts, note: &str, charts: &mut Charts) -> Html {
     let SimTime(run_length_ns) = outcome.covered;
     if time_charts.plots.is_empty() {
         return html! { p.none { "No data." } };

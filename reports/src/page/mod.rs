@@ -34,7 +34,7 @@ use chapters::scenario_chapters;
 pub(crate) use comparison::comparison_page;
 use elements::{facts, failures, known_failures, minimal_cases, page, section, table, verdict_line};
 pub(crate) use history::history_page;
-use maud::{Markup, html};
+use maud::{Html, html};
 pub(crate) use search::{search_page, table_page};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ pub(crate) struct Attachment {
 }
 
 /// A heading and its content.
-type Chapter<'r> = (&'r str, Markup);
+type Chapter<'r> = (&'r str, Html);
 
 /// Renders a report as HTML.
 pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], charts: &mut Charts) -> String {
@@ -95,7 +95,7 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
         chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }
     chapters.push(("Run details", run_details(report, attachments)));
-    let mut anchored_chapters: Vec<(String, &str, Markup)> = Vec::new();
+    let mut anchored_chapters: Vec<(String, &str, Html)> = Vec::new();
     for (title, body) in chapters {
         let id = reserve_unique_name(&mut taken_ids, file_stem(title).to_lowercase());
         anchored_chapters.push((id, title, body));
@@ -125,7 +125,7 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
     page(&title, &body)
 }
 
-fn requirements_table(requirements: &[RequirementResult], names_scenarios: bool) -> Markup {
+fn requirements_table(requirements: &[RequirementResult], names_scenarios: bool) -> Html {
     let row = |RequirementResult { scenario, text, observed, standing, .. }: &RequirementResult| {
         let name = if names_scenarios { format!("{text} in {scenario}") } else { text.clone() };
         vec![name.into(), observed.clone().into(), standing.exit().into()]
@@ -174,7 +174,7 @@ fn report_title(report: &Report<'_>) -> String {
 
 /// A collapsed entry for each scenario that ran and did not pass, and one for all that did. `taken_ids` holds
 /// the element ids that are in use.
-fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, charts: &mut Charts) -> Markup {
+fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, charts: &mut Charts) -> Html {
     let (passed, mut others): (Vec<_>, Vec<_>) =
         all.iter().partition(|scenario| scenario.row_verdict() == RowVerdict::PASSED);
     others.retain(|scenario| scenario.totals.seeds > 0);
@@ -195,7 +195,7 @@ fn folded_scenarios(all: &[ScenarioFacts], taken_ids: &mut BTreeSet<String>, cha
 }
 
 /// The command, version and real time, and a list of the other output files.
-fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Markup {
+fn run_details(report: &Report<'_>, attachments: &[Attachment]) -> Html {
     let mut entries = vec![("Command", html! { code { (report.command) } })];
     if let Some((plan, outcome)) = report.run {
         entries.push(("Schedule seed", html! { (plan.schedule_seed) }));

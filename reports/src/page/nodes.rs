@@ -7,7 +7,7 @@ use crate::overview::format_period;
 use crate::sections::style::StyledCell;
 use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
 use groundhog_sim::units::NodeId;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeMap;
 
 const MAX_NODES: usize = 5;
@@ -20,7 +20,7 @@ struct Traffic {
     slowest_ns: Option<u64>,
 }
 
-pub(super) fn chapter(log: &MessageLog) -> Markup {
+pub(super) fn chapter(log: &MessageLog) -> Html {
     html! {
         p.note {
             "The nodes with the highest share of undelivered messages, and then those with the slowest delivery. A \
@@ -33,7 +33,7 @@ pub(super) fn chapter(log: &MessageLog) -> Markup {
     }
 }
 
-fn worst_nodes(log: &MessageLog, heading: &str, node_of: fn(&MessageRecord) -> NodeId) -> Markup {
+fn worst_nodes(log: &MessageLog, heading: &str, node_of: fn(&MessageRecord) -> NodeId) -> Html {
     let mut by_node: BTreeMap<NodeId, Traffic> = BTreeMap::new();
     for record in log.records() {
         let traffic = by_node.entry(node_of(record)).or_default();

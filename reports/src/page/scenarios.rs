@@ -10,12 +10,12 @@ use crate::report::{Part, Report};
 use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// A row for each phase and for each scenario that did not pass, the scenarios without a seed, and the excused
 /// violations. Returns `None` if there is none of these, or if the report has only the seeds of one
 /// scenario.
-pub(super) fn summary(report: &Report<'_>) -> Option<Markup> {
+pub(super) fn summary(report: &Report<'_>) -> Option<Html> {
     if report.scenarios.len() <= 1 && report.parts.is_empty() {
         return None;
     }
@@ -66,7 +66,7 @@ fn scenario_row(scenario: &ScenarioFacts) -> Vec<StyledCell> {
 }
 
 /// One line with the scenario's verdict. It unfolds to the chapters, of which only the first is open.
-pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>]) -> Markup {
+pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>]) -> Html {
     let totals = &scenario.totals;
     let verdict = StyledCell::from(scenario.row_verdict());
     html! {
@@ -86,7 +86,7 @@ pub(super) fn folded(id: &str, scenario: &ScenarioFacts, chapters: &[Chapter<'_>
 }
 
 /// One line for all scenarios that passed, which unfolds to `content`.
-pub(super) fn passing(scenarios: usize, seeds: u64, content: &Markup) -> Markup {
+pub(super) fn passing(scenarios: usize, seeds: u64, content: &Html) -> Html {
     html! {
         details.scenario {
             summary {

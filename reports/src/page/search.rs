@@ -9,7 +9,7 @@ use crate::format::round_duration;
 use crate::plot::{self, Charts};
 use crate::sections::style::{StyledCell, Tone};
 use crate::sizing::{FLAT_PERCENT, Metric, Search, SearchReport, TableReport, Trial};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// More metrics than this do not fit side by side, and continue in another table.
 const METRICS_PER_TABLE: usize = 6;
@@ -91,7 +91,7 @@ pub(crate) fn table_page(report: &TableReport, charts: &mut Charts) -> String {
 }
 
 /// A row for each search, with the passing and the failing value that are nearest to its boundary.
-fn answers_table(second_key: &str, report: &SearchReport) -> Markup {
+fn answers_table(second_key: &str, report: &SearchReport) -> Html {
     let cell =
         |value: Option<f64>| value.map_or_else(|| "none".to_owned(), |value| report.label_of(value)).into();
     let row =
@@ -100,7 +100,7 @@ fn answers_table(second_key: &str, report: &SearchReport) -> Markup {
 }
 
 /// A row for each trial, sorted by the varied key, with a column for each of `metrics`.
-fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
+fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Html {
     let mut headings = vec![varied_key, "result"];
     let shows_seeds = search.trials.iter().any(|trial| trial.seeds > 0);
     if shows_seeds {

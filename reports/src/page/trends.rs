@@ -12,7 +12,7 @@ use crate::history::names::{
 use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
 use crate::unit::Unit;
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -108,7 +108,7 @@ fn trends_of(nights: &[NightlyRun], scenario: &str) -> Vec<Trend> {
 }
 
 /// The charts of each scenario, and a table of the latest steps. `nights` is sorted oldest first.
-pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
+pub(super) fn render(nights: &[NightlyRun], charts: &mut Charts) -> Html {
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     let scenarios: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
     let mut trends = Vec::from_iter(scenarios.iter().map(|scenario| (scenario, trends_of(nights, scenario))));

@@ -27,7 +27,7 @@ pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time, sizing_
 use crate::format::{file_stem, reserve_unique_name};
 use crate::requirement::RequirementResult;
 use axis::{Axis, Tick};
-use maud::{Markup, html};
+use maud::{Html, html};
 use render::Layout;
 use std::collections::BTreeSet;
 use theme::Colour;
@@ -141,7 +141,7 @@ impl Charts {
     const MAX_STEM: usize = 120;
 
     /// Adds the chart's file and returns the chart as HTML.
-    pub(crate) fn add(&mut self, plot: &Plot) -> Markup {
+    pub(crate) fn add(&mut self, plot: &Plot) -> Html {
         // `file_stem` turns spaces, punctuation and non-ASCII characters into dashes, so the name can be
         // truncated at any byte. Collapse each run of dashes into one.
         let words = file_stem(&format!("{} {}", self.prefix, plot.title)).to_lowercase();

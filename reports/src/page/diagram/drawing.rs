@@ -3,13 +3,13 @@
 
 use crate::sequence_diagram::{Mark, Place, Step};
 use groundhog_sim::units::NodeId;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// How far below the top of its row a step is drawn, in pixels.
 const STEP_Y: &str = "13";
 
 /// The lifelines of all nodes during one step, with the step's marker or arrow.
-pub(super) fn lifelines(step: &Step, columns: &[NodeId]) -> Markup {
+pub(super) fn lifelines(step: &Step, columns: &[NodeId]) -> Html {
     const POINTS_RIGHT: &str = "M0 0L-9-5V5z";
     const POINTS_LEFT: &str = "M0 0L9-5V5z";
     // The centre of a column, as a percentage of the row's width.
@@ -62,7 +62,7 @@ fn lifeline_extent(step: &Step, node: NodeId) -> Option<(&'static str, &'static 
 
 /// Draws a dot for an ordinary event, a cross for a crash, a ring for a boot, a diamond for a fault or a
 /// triangle for an error.
-fn marker(x: &str, mark: Mark) -> Markup {
+fn marker(x: &str, mark: Mark) -> Html {
     match mark {
         Mark::Plain => svg_path(x, "plain", "M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0"),
         Mark::Death => svg_path(x, "death", "M-6-6L6 6M6-6L-6 6"),
@@ -73,6 +73,6 @@ fn marker(x: &str, mark: Mark) -> Markup {
 }
 
 /// Draws an SVG path at a horizontal position in the row.
-fn svg_path(x: &str, class: &str, shape: &str) -> Markup {
+fn svg_path(x: &str, class: &str, shape: &str) -> Html {
     html! { svg.(class) x=(x) y=(STEP_Y) { path d=(shape) {} } }
 }

@@ -14,7 +14,7 @@ mod drawing;
 use crate::sequence_diagram::{Mark, Place, Step};
 use crate::timeline::{Entry, Fold, Part, Timeline};
 use groundhog_sim::units::{NodeId, SimTime};
-use maud::{Markup, html};
+use maud::{Html, html};
 use std::collections::BTreeSet;
 
 /// The number of nodes, and of messages, that a filter offers.
@@ -29,7 +29,7 @@ pub(super) fn filter_rules() -> String {
 }
 
 /// The diagram with its filters.
-pub(super) fn timeline(timeline: &Timeline) -> Markup {
+pub(super) fn timeline(timeline: &Timeline) -> Html {
     let table = Table::new(timeline);
     let columns = &timeline.diagram.nodes;
     let has_details = entries(timeline).any(|entry| entry.is_detail);
@@ -91,7 +91,7 @@ impl<'t> Table<'t> {
     }
 
     /// The form controls above the diagram: the two filters, and a checkbox if there are details to reveal.
-    fn filters(&self, has_details: bool) -> Markup {
+    fn filters(&self, has_details: bool) -> Html {
         html! {
             div.filters {
                 label { "Node " select name="node" {
@@ -120,7 +120,7 @@ impl<'t> Table<'t> {
     /// A long run keeps only the most recent hidden entries, so a fold may count `events` but have no
     /// `entries` to expand. A fold of details alone has entries but counts no events, so it gets no summary
     /// row.
-    fn fold(&self, fold: &Fold) -> Markup {
+    fn fold(&self, fold: &Fold) -> Html {
         html! {
             @if fold.events > 0 || !fold.entries.is_empty() {
                 tbody.fold {
@@ -138,7 +138,7 @@ impl<'t> Table<'t> {
 
     /// Renders one step. `previous_time` is the time of the row above, if that is visible by default. A
     /// repeated time is dimmed, except in a highlighted row.
-    fn row(&self, entry: &Entry, previous_time: Option<SimTime>) -> Markup {
+    fn row(&self, entry: &Entry, previous_time: Option<SimTime>) -> Html {
         let step = &entry.step;
         html! {
             tr class=(self.classes(entry).join(" ")) {
@@ -183,7 +183,7 @@ fn node_name(node: NodeId) -> String {
     format!("n{}", node.0)
 }
 
-fn description_cell(step: &Step) -> Markup {
+fn description_cell(step: &Step) -> Html {
     let subject = match step.place {
         Place::At(node, _) => node_name(node),
         Place::Between(from, to) => format!("{} \u{2192} {}", node_name(from), node_name(to)),

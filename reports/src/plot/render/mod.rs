@@ -14,7 +14,7 @@ use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
 use super::{Band, Line, Marker, Plot, Point, to_f64};
 use crate::text::{replace_invalid_xml_characters, wrapped};
 use header::{Flag, Header};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
 use unicode_width::UnicodeWidthStr;
@@ -68,7 +68,7 @@ impl Layout {
 }
 
 /// The chart as an `svg` element.
-pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
+pub(super) fn svg(plot: &Plot, layout: Layout) -> Html {
     let header = Header::new(plot, layout);
     let width = layout.width();
     let height = header.height + plot.height as i32 + X_LABEL_AREA + MARGIN;
@@ -82,8 +82,8 @@ pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
     let element = html! {
         svg role="img" aria-label=(plot.title) viewBox=(format!("0 0 {width} {height}"))
             width=(width) height=(height) xmlns=[is_file.then_some("http://www.w3.org/2000/svg")] {
-            @if is_file { style { (PreEscaped(style_sheet())) } }
-            (PreEscaped(shapes))
+            @if is_file { style { (Html::from_already_escaped(style_sheet())) } }
+            (Html::from_already_escaped(shapes.to_owned()))
             // An invisible rectangle over each band carries its tooltip.
             @if layout != Layout::Narrow {
                 @for (band, [(left, top), (right, bottom)]) in plot.bands.iter().zip(band_corners) {
@@ -96,7 +96,7 @@ pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
             }
         }
     };
-    PreEscaped(replace_invalid_xml_characters(&element.into_string()))
+    Html::from_already_escaped(replace_invalid_xml_characters(&element.into_string()))
 }
 
 /// Draws everything and returns the corners of each band.
