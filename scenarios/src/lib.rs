@@ -52,20 +52,29 @@
 
 #[cfg(feature = "builtin")]
 mod builtin;
+mod calibration;
+#[cfg(feature = "builtin")]
+mod captions;
 mod cli;
 mod error;
 mod input;
+#[cfg(feature = "builtin")]
+mod judge;
 mod names;
 mod nightly;
 mod process;
+mod random_settings;
 mod reproduction;
 mod requirements;
+mod results;
 mod runner;
+mod seed_list;
+mod sim_test;
 mod sizing;
 mod words;
 
 pub use process::registration::Own;
-pub use runner::sim_test::{SimTest, SimTestError};
+pub use sim_test::{SimTest, SimTestError};
 
 use groundhog_sim::internal::external::{allowed_write_warning, explain_aliases, outside_server_warning};
 use process::registration::REGISTERED;

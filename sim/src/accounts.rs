@@ -69,7 +69,7 @@ pub fn account(seed: u64, node: NodeId) -> Did {
 
 /// One of the accounts with which a node signs. It has extra ones if it stands for several senders of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Account {
+pub(crate) struct SigningAccount {
     pub node: NodeId,
     /// 0 for the node's own.
     pub number: u16,
@@ -77,10 +77,10 @@ pub(crate) struct Account {
 
 /// A run may need a million of these keys, each many times. They do not depend on the seed, so that all runs of
 /// a log share them.
-static EXTRA_KEYS: Mutex<FxHashMap<Account, Box<KeyPair>>> =
+static EXTRA_KEYS: Mutex<FxHashMap<SigningAccount, Box<KeyPair>>> =
     Mutex::new(FxHashMap::with_hasher(FxBuildHasher));
 
-impl Account {
+impl SigningAccount {
     pub const fn own(node: NodeId) -> Self {
         Self { node, number: 0 }
     }
@@ -102,7 +102,7 @@ impl Account {
     }
 }
 
-impl fmt::Display for Account {
+impl fmt::Display for SigningAccount {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.number {
             0 => write!(out, "{}", self.node),

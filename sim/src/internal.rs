@@ -99,7 +99,7 @@ pub mod metrics {
     pub use crate::metrics::record::{MessageLog, MessageRecord};
     pub use crate::metrics::slices::MAX_SLICES;
     pub use crate::metrics::stages::{Stage, StageTimes, TimeSpent};
-    pub use crate::outcome::account::{Account, FailureKind, Loss, Period, Share};
+    pub use crate::outcome::account::{FailureKind, Loss, MessageAccount, Period, Share};
 
     pub mod stored {
         pub use crate::metrics::stored::account::{OLDER_FIGURES, WARMUP};

@@ -10,7 +10,7 @@ mod single_run;
 
 use crate::failure::Exit;
 use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{Account, FaultSize, Measurements};
+use groundhog_sim::internal::metrics::{FaultSize, Measurements, MessageAccount};
 use groundhog_sim::internal::plan::swarm::{Level, PerKind};
 use groundhog_sim::internal::program::Survey;
 use groundhog_sim::internal::untested::Tested;
@@ -160,7 +160,7 @@ pub struct Totals {
     /// The messages in detail.
     #[doc(hidden)]
     #[serde(default)]
-    pub account: Account,
+    pub account: MessageAccount,
     /// Faults that struck, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.

@@ -3,7 +3,7 @@
 use super::Totals;
 use super::merge::add_counts;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::metrics::Account;
+use groundhog_sim::internal::metrics::MessageAccount;
 use groundhog_sim::internal::metrics::stored::OLDER_FIGURES;
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::protection::Protected;
@@ -82,11 +82,12 @@ impl Totals {
         if self.account.is_empty() {
             let mut losses = self.losses.clone();
             losses.insert("unexplained", self.unexplained);
-            self.account =
-                Account::of_counts(self.intended, &losses, |id| match &self.figures.get(id)?.figure.shape {
+            self.account = MessageAccount::of_counts(self.intended, &losses, |id| {
+                match &self.figures.get(id)?.figure.shape {
                     Shape::Counts(counts) => Some(counts.clone()),
                     _ => None,
-                });
+                }
+            });
         }
         self.figures.retain(|id, _| !OLDER_FIGURES.contains(id));
     }

@@ -2,7 +2,7 @@
 
 use super::{guard, receipts, registry, streams};
 use crate::input::fuzz;
-use crate::runner::judge::{Judge, Options, recording};
+use crate::judge::{Judge, Options, recording};
 use groundhog_reports::Exit;
 use serde_json::Value;
 

@@ -2,14 +2,13 @@
 
 #[cfg(feature = "builtin")]
 use crate::builtin::streams::bench::admissions::time_admission;
+use crate::calibration::scratch_directory;
+use crate::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::error::Result;
 use crate::input::scenario_file::profile::is_profile;
-use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
+use crate::process::output_file::check_replaceable;
+use crate::results::exit::{check_writable, folder_timestamp, interrupted, print_answer, print_failures};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{
-    check_replaceable, check_writable, folder_timestamp, interrupted, print_answer, print_failures,
-};
-use crate::runner::scratch_directory;
 use clap::Args;
 use groundhog_reports::Exit;
 use std::path::PathBuf;

@@ -6,11 +6,11 @@
 use crate::error::Result;
 use crate::input::arguments::unknown_name_error;
 use crate::input::catalogue::{CATALOGUE, other_exec_scenarios, plans, questions};
+use crate::names::incidents::{self, Comparison, Incident};
 use crate::names::{self, Term};
 use crate::process::print::text::{self, wrapped};
 use crate::process::registration::REGISTERED;
-use crate::runner::exit::print_answer;
-use crate::runner::incidents::{self, Comparison, Incident};
+use crate::results::exit::print_answer;
 use clap::Args;
 use groundhog_reports::Exit;
 use groundhog_reports::internal::table;

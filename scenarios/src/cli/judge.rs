@@ -6,8 +6,8 @@
 
 use crate::builtin::{guard, receipts, registry, streams};
 use crate::error::Result;
+use crate::judge::{Judge, Options, recording};
 use crate::process::print::text;
-use crate::runner::judge::{Judge, Options, recording};
 use clap::{Args, ValueEnum};
 use groundhog_reports::Exit;
 use groundhog_reports::internal::input;

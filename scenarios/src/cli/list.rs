@@ -7,7 +7,7 @@ use crate::input::keys;
 use crate::names::{self, Kind, Term};
 use crate::process::invocation::command;
 use crate::process::print::text::{self, wrapped};
-use crate::runner::exit::print_answer;
+use crate::results::exit::print_answer;
 use clap::Args;
 use groundhog_reports::Exit;
 

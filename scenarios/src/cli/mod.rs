@@ -26,8 +26,8 @@ use crate::nightly::commands::{baseline, compare, corpus, history, merge, random
 use crate::process::invocation;
 use crate::process::print::text;
 use crate::reproduction::{plan, replay, run, shrink, sweep};
+use crate::results::exit::{print_answer, print_failures};
 use crate::runner::campaign::check;
-use crate::runner::exit::{print_answer, print_failures};
 use crate::runner::{diagnosis, options};
 #[cfg(feature = "builtin")]
 use bench::Bench;
@@ -152,8 +152,6 @@ pub fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         text::err(format_args!("error: internal error in groundhog, please report it: {panic}\n"));
     }));
-    #[cfg(feature = "builtin")]
-    crate::builtin::register();
     let matches = parse_arguments();
     // Keep the parsed command line, so that other modules can ask which options were passed.
     invocation::record(Cli::command(), matches.clone());

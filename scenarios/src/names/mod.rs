@@ -7,6 +7,7 @@
 pub mod behaviours;
 mod coverage;
 mod explain_only;
+pub mod incidents;
 #[cfg(test)]
 mod reference_pages;
 #[cfg(test)]

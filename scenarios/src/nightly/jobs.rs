@@ -3,14 +3,14 @@
 //! Results therefore arrive in any order, on which the tally does not depend.
 
 use super::phases::Worker;
-use super::schedule::{Account, Schedule};
+use super::schedule::{Schedule, TimeShare};
 use crate::nightly::random_runs::NightlyPhase;
 use crate::process::clock::Instant;
 use crate::process::print::progress::Progress;
+use crate::random_settings::PHASE;
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{Campaign, Execution, pool};
 use crate::runner::deliveries::Comparer;
-use crate::runner::random_settings::PHASE;
 use crate::runner::shrinking::Budget;
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::{Phase, Triage};
@@ -50,12 +50,12 @@ impl<'a> Queue<'a> {
         let tally = worker.results.tally();
         let accounts = items.iter().map(|item| {
             let results = &tally.by_target[item.target];
-            Account {
+            TimeShare {
                 weight: worker.spec.shares[item.target].1,
                 runs: if results.time.is_zero() { 0 } else { results.totals.seeds },
                 spent: results.time,
                 estimate: item.events.and(pace.time_for([item])),
-                ..Account::default()
+                ..TimeShare::default()
             }
         });
         let schedule = Schedule::new(accounts.collect(), worker.time_limit * worker.jobs() as u32);

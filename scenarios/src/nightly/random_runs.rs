@@ -4,12 +4,12 @@ use crate::process::clock::Instant;
 use crate::process::external::with_program;
 use crate::process::invocation::command;
 use crate::process::print::progress::Progress;
+use crate::random_settings::{PHASE, RandomRuns, Verdict};
+use crate::results::Results;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::deliveries::Comparer;
-use crate::runner::random_settings::{PHASE, RandomRuns, Verdict};
-use crate::runner::results::Results;
-use crate::runner::seed_list::{SEEDS_PER_DAY, Shard};
 use crate::runner::triage::Phase;
+use crate::seed_list::{SEEDS_PER_DAY, Shard};
 
 /// The maximum number of runs in a nightly run without `--random-runs`.
 const DEFAULT_NIGHTLY_RUNS: u64 = 10_000;

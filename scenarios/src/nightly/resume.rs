@@ -8,10 +8,10 @@ use super::list::shares_of;
 use crate::process::external::{self, with_program};
 use crate::process::invocation::{command, passed_options};
 use crate::process::print::text;
+use crate::results::run_identity::ShardSet;
+use crate::results::saved::Saved;
 use crate::runner::campaign::executable;
-use crate::runner::results::run_identity::ShardSet;
-use crate::runner::results::saved::Saved;
-use crate::runner::seed_list::{self, NightlySpec, Shard};
+use crate::seed_list::{self, NightlySpec, Shard};
 use std::time::Duration;
 
 /// The work that this call does if it starts from the beginning.

@@ -12,7 +12,7 @@ const LARGEST_SHARE_DIVISOR: u32 = 10;
 const SCENARIOS_PER_RANDOM: u64 = 4;
 
 #[derive(Clone, Default)]
-pub struct Account {
+pub struct TimeShare {
     pub weight: u64,
     /// The finished runs, and their time.
     pub runs: u64,
@@ -23,7 +23,7 @@ pub struct Account {
     pub is_closed: bool,
 }
 
-impl Account {
+impl TimeShare {
     fn expected_time(&self) -> Option<Duration> {
         if self.runs > 0 { Some(self.spent.div_f64(self.runs as f64)) } else { self.estimate }
     }
@@ -31,15 +31,15 @@ impl Account {
 
 pub struct Schedule {
     /// The scenarios, followed by the random settings.
-    pub accounts: Vec<Account>,
+    pub accounts: Vec<TimeShare>,
     largest_share: Duration,
 }
 
 impl Schedule {
     /// `worker_time` is the time of all workers in the whole nightly run.
-    pub fn new(mut scenarios: Vec<Account>, worker_time: Duration) -> Self {
+    pub fn new(mut scenarios: Vec<TimeShare>, worker_time: Duration) -> Self {
         let weight = scenarios.iter().map(|account| account.weight).fold(0, u64::saturating_add);
-        scenarios.push(Account { weight: weight / SCENARIOS_PER_RANDOM, ..Account::default() });
+        scenarios.push(TimeShare { weight: weight / SCENARIOS_PER_RANDOM, ..TimeShare::default() });
         Self { accounts: scenarios, largest_share: worker_time / LARGEST_SHARE_DIVISOR }
     }
 
@@ -95,7 +95,8 @@ mod tests {
     /// Plays a night on a simulated clock, and returns each account's percentage of the workers' time. A scenario is a
     /// weight and the mean seconds of a run. Runs that the end of the night stops count as idle time.
     fn percentages(workers: u32, scenarios: &[(u64, u64)]) -> Vec<u128> {
-        let accounts = scenarios.iter().map(|(weight, _)| Account { weight: *weight, ..Account::default() });
+        let accounts =
+            scenarios.iter().map(|(weight, _)| TimeShare { weight: *weight, ..TimeShare::default() });
         let mut schedule = Schedule::new(accounts.collect(), NIGHT * workers);
         let mut running = BinaryHeap::new();
         let mut now = Duration::ZERO;
@@ -116,7 +117,7 @@ mod tests {
             now = end;
         }
         let percentage =
-            |account: &Account| (100 * account.spent.as_millis()).div_ceil((NIGHT * workers).as_millis());
+            |account: &TimeShare| (100 * account.spent.as_millis()).div_ceil((NIGHT * workers).as_millis());
         schedule.accounts.iter().map(percentage).collect()
     }
 

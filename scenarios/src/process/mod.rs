@@ -3,6 +3,7 @@
 pub mod clock;
 pub mod external;
 pub mod invocation;
+pub mod output_file;
 pub mod print;
 pub mod registration;
 pub mod secrets;

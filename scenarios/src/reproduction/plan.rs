@@ -2,7 +2,7 @@
 
 use crate::error::Result;
 use crate::process::print::text;
-use crate::runner::exit::print_answer;
+use crate::results::exit::print_answer;
 use crate::runner::options::PlanOptions;
 use clap::Args;
 use groundhog_reports::Exit;

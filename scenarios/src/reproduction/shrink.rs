@@ -13,11 +13,11 @@ use crate::process::invocation::command;
 use crate::process::print::text;
 use crate::runner::campaign::signals;
 
-use crate::runner::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
+use crate::results::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
 use crate::runner::explanation::{Explanation, add_findings, severity};
+use crate::runner::failures::violation_failure;
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::recording::simulate_or_record;
-use crate::runner::results::failures::violation_failure;
 use crate::runner::shrinking::{self, Budget, Criterion, FirstRun, ShrunkPlan, folder_of};
 use crate::runner::simulate::RunSettings;
 use clap::Args;

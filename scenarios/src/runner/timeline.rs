@@ -4,13 +4,15 @@ use groundhog_reports::internal::timeline::{Describer, Diagram, Until};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::NodeId;
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
 
 /// Captions the events of the built-in protections. Without it, events appear with their own descriptions.
-pub static DESCRIBER: OnceLock<Describer> = OnceLock::new();
+const DESCRIBER: Option<Describer> = cfg_select! {
+    feature = "builtin" => Some(crate::captions::caption),
+    _ => None,
+};
 
 /// An empty diagram, to which the caller adds the events of a run of `plan`. `until` selects where it ends.
 /// `nodes` are its columns; if there are none, the diagram chooses them.
 pub fn diagram(plan: &Plan, until: Until, nodes: BTreeSet<NodeId>) -> Diagram {
-    Diagram::new(plan, until, nodes, DESCRIBER.get().copied())
+    Diagram::new(plan, until, nodes, DESCRIBER)
 }

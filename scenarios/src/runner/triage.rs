@@ -7,7 +7,7 @@ use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::signals;
 use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::{mechanism, severity};
-use crate::runner::results::failures::{ShrinkResult, violation_failure};
+use crate::runner::failures::{ShrinkResult, violation_failure};
 use crate::runner::rule::Rule;
 use groundhog_reports::Failure;
 use groundhog_sim::outcome::{Outcome, Violation};

@@ -12,10 +12,11 @@ use crate::process::invocation::{command, current_command_line, passed_options, 
 use crate::process::print::progress::{Playback, Progress};
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Requirement;
+use crate::results::causes;
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::campaign::{Campaign, needs_check_without_madsim};
-use crate::runner::results::{causes, failures};
+use crate::runner::failures;
 use crate::runner::simulate::RunSettings;
 use crate::sizing::batches::{self, BATCHES, Batch};
 use crate::sizing::levels::Series;

@@ -4,7 +4,7 @@ use super::answer::Answer;
 use super::output::Results;
 use super::trials::{SearchTrials, Trial};
 use crate::process::invocation::current_command_line;
-use crate::runner::exit::with_verdict;
+use crate::results::exit::with_verdict;
 use crate::sizing::search::Phase;
 use serde_json::{Map, Value, json};
 

@@ -121,7 +121,7 @@ mod command {
     fn main() -> std::process::ExitCode {
         main_with(Own {
             protections: vec![protected(nonces::NonceFiles { fsync: true })],
-            scenarios: &[("sim-test", include_str!("../../src/runner/sim_test/default.toml"))],
+            scenarios: &[("sim-test", include_str!("../../src/sim_test/default.toml"))],
             corpus: &[],
         })
     }
@@ -137,7 +137,7 @@ fn every_rust_block_for_users_is_compiled() {
     assert!(!blocks.is_empty());
     for block in blocks {
         let block = block.trim_start_matches("#[path = \"../tests/nonces.rs\"]\nmod nonces;");
-        let block = block.replace("sim-test.toml", "../../src/runner/sim_test/default.toml");
+        let block = block.replace("sim-test.toml", "../../src/sim_test/default.toml");
         assert!(compiled.contains(&words(&block)), "no test compiles\n{block}");
     }
 }

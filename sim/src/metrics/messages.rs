@@ -19,7 +19,7 @@ use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::spans::PeriodId;
 use crate::outcome::Outcome;
-use crate::outcome::account::{Account, FailureKind, Loss, Offer, Period};
+use crate::outcome::account::{FailureKind, Loss, MessageAccount, Offer, Period};
 use crate::units::{Lane, MessageId, SimTime};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub(crate) struct Messages {
     pub(super) undelivered: PagedMap<MessageId, Journey>,
     pub log: Option<MessageLog>,
     /// Messages are known to be undelivered only at the end of the run.
-    pub account: Account,
+    pub account: MessageAccount,
     /// The faults that the messages of the window have met.
     pub met_in_window: FxHashSet<PeriodId>,
     /// The number of messages delivered in the window, whenever they were offered.
@@ -73,7 +73,7 @@ impl Messages {
             activity: None,
             undelivered: PagedMap::default(),
             log: None,
-            account: Account::default(),
+            account: MessageAccount::default(),
             met_in_window: FxHashSet::default(),
             completed: 0,
             latency: BTreeMap::new(),

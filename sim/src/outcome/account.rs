@@ -94,7 +94,7 @@ impl Share {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
-pub struct Account {
+pub struct MessageAccount {
     #[serde(with = "rows")]
     pub(crate) offered: BTreeMap<Offer, u64>,
     #[serde(with = "rows")]
@@ -105,7 +105,7 @@ pub struct Account {
     pub admitted_mail: u64,
 }
 
-impl Account {
+impl MessageAccount {
     pub fn is_empty(&self) -> bool {
         self.offered.is_empty()
     }

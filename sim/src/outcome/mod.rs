@@ -7,7 +7,7 @@ pub(crate) mod values;
 use crate::figures::{ByName, Figure};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;
-use account::Account;
+use account::MessageAccount;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -145,7 +145,7 @@ pub struct Outcome {
     pub losses: BTreeMap<&'static str, u64>,
     /// Those messages in detail. It is empty if the protection has no instrument.
     #[doc(hidden)]
-    pub account: Account,
+    pub account: MessageAccount,
     /// Arrivals that the protection decided on or held for an absent node. If zero, the run did not test the
     /// protection.
     pub arrived: u64,

@@ -3,7 +3,7 @@
 use super::Protected;
 use crate::figures::LimitUse;
 use crate::metrics::{DISK_SPACE, Gauge};
-use crate::outcome::account::Account;
+use crate::outcome::account::MessageAccount;
 use crate::plan::Key;
 use crate::plan::keys::MACHINES;
 
@@ -297,7 +297,7 @@ impl LimitRefusal {
     /// A limit that fills up is a cause whatever filled it. One that holds nothing, such as a lifetime, is not the cause
     /// of the messages that are traced to a fault, and is named for those only if no limit cost any others.
     pub fn binding(
-        account: &Account,
+        account: &MessageAccount,
         limits: Vec<Limit>,
         use_of: impl Fn(Gauge) -> Option<LimitUse>,
     ) -> Option<Self> {

@@ -1,6 +1,6 @@
 //! `groundhog judge guard`: runs the log of a real node through the guard engine.
 
-use crate::runner::judge::{Answer, Answering, Divergence, Judge, Opening};
+use crate::judge::{Answer, Answering, Divergence, Judge, Opening};
 use groundhog_engine::guard::limits::Limits;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{self, GuardConfig, Issued, Message};

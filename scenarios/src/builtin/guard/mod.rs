@@ -1,4 +1,3 @@
 //! Command-line support for the guard protection.
 
 pub mod judge;
-pub mod timeline;

@@ -2,8 +2,8 @@
 //!
 //! Each verdict compares two measurements of one process, so it does not depend on the machine's speed.
 
+use crate::calibration::percentile_of;
 use crate::error::Result;
-use crate::runner::calibration::percentile_of;
 use groundhog_reports::internal::{duration, labelled};
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::internal::words::count;

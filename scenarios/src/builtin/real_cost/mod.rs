@@ -9,12 +9,12 @@ mod strangers;
 #[cfg(test)]
 mod tests;
 
+use crate::calibration::thread_time_ns;
 use crate::error::Result;
 use crate::process::invocation::current_command_line;
 use crate::process::print::text;
-use crate::runner::calibration::thread_time_ns;
+use crate::results::exit::{exit_on_interrupt, print_with_statistics};
 use crate::runner::campaign::executable;
-use crate::runner::exit::{exit_on_interrupt, print_with_statistics};
 use clap::Args;
 use groundhog_reports::Exit;
 use measure::{Costs, Meter, Settings};

@@ -3,7 +3,7 @@
 //! Retries and timeouts happen between records, so [`RecordingDevice`] collects them, and they are attached
 //! to the answer of the next record.
 
-use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
+use crate::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};

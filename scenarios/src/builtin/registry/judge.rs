@@ -2,7 +2,7 @@
 //!
 //! Each entry of the log specifies how authentication and the handler end, so both are replaced by stubs.
 
-use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
+use crate::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use futures_util::future::ready;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::memory::MemoryMachine;

@@ -8,7 +8,7 @@ mod streams;
 
 pub use streams::store_totals;
 
-use crate::runner::node_state::{History, Inspector, Look};
+use crate::results::node_state::{History, Inspector, Look};
 use groundhog_engine::internal::streams::events::{CustodyStall, Decision, EngineEvent};
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_sim::internal::ledger::observer::Line;
@@ -19,9 +19,7 @@ use groundhog_sim::program::NodeEvent;
 use groundhog_sim::units::NodeId;
 use page::Page;
 
-pub fn inspector() -> Inspector {
-    Inspector { follow, describe }
-}
+pub const INSPECTOR: Inspector = Inspector { follow, describe };
 
 fn follow(history: &mut History, line: &Line<'_>) {
     if let Some(node) = node_without_room(line) {

@@ -2,7 +2,7 @@
 
 use crate::builtin::store::format_time;
 use crate::process::print::text::{width, wrapped};
-use crate::runner::node_state::Look;
+use crate::results::node_state::Look;
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use groundhog_reports::internal::{hex, table};

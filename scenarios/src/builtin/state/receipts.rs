@@ -1,7 +1,7 @@
 //! The waits, the backlog and the seen table of a device.
 
 use super::page::{Page, number, share};
-use crate::runner::node_state::Look;
+use crate::results::node_state::Look;
 use groundhog_engine::identity::Did;
 use groundhog_engine::internal::receipts::snapshot::{Snapshot, Wait};
 use groundhog_engine::receipts::Attempt;

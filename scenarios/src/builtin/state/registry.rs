@@ -1,7 +1,7 @@
 //! The ids of a registry.
 
 use super::page::{Page, number, share};
-use crate::runner::node_state::Look;
+use crate::results::node_state::Look;
 use groundhog_engine::internal::registry::Snapshot;
 use groundhog_engine::registry::{Message, WhenRejected};
 use groundhog_engine::units::WallMs;

@@ -2,7 +2,7 @@
 
 use super::page::{Page, number, share};
 use crate::builtin::store::introducer_name;
-use crate::runner::node_state::{Changes, Look};
+use crate::results::node_state::{Changes, Look};
 use groundhog_engine::internal::streams::Snapshot;
 use groundhog_engine::internal::streams::record::{CUSTODY_MAX_ENTRIES, CustodyEntry, Stored};
 use groundhog_engine::streams::Introducer;

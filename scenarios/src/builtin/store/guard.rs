@@ -7,7 +7,7 @@ use super::watermark::Times;
 use crate::error::Result;
 use crate::process::invocation::current_command_line;
 use crate::process::print::text::{self, width, wrapped};
-use crate::runner::exit::{print_answer, print_failures};
+use crate::results::exit::{print_answer, print_failures};
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
 use groundhog_engine::internal::guard::inspect::{Content, Defect, Inspected, inspect};

@@ -6,7 +6,7 @@ use crate::builtin::state::store_totals;
 use crate::error::Result;
 use crate::process::invocation::current_command_line;
 use crate::process::print::text::{self, width, wrapped};
-use crate::runner::exit::{print_answer, print_failures};
+use crate::results::exit::{print_answer, print_failures};
 use groundhog_engine::RecordName;
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::internal::store::name::{FileName, record_name};

@@ -4,7 +4,7 @@ use super::describe::format_time;
 use super::directory;
 use crate::error::Result;
 use crate::process::print::text::{self, width, wrapped};
-use crate::runner::exit::print_answer;
+use crate::results::exit::print_answer;
 use groundhog_engine::RecordName;
 use groundhog_engine::internal::guard::inspect::{Content, inspect};
 use groundhog_engine::internal::store::Watermark;

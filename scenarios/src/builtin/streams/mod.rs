@@ -5,4 +5,3 @@ pub mod judge;
 #[cfg(test)]
 mod loss_tests;
 pub mod size;
-pub mod timeline;

@@ -6,18 +6,19 @@
 
 use crate::error::Result;
 use crate::input::targets::Target;
+use crate::nightly::noise;
 use crate::process::external;
 use crate::process::print::text::{self, wrapped};
 use crate::process::registration::repository_folder;
-use crate::runner::baselines::Baselines;
+use crate::results::baselines::Baselines;
+use crate::results::exit::{interrupted, print_answer, print_failures};
+use crate::results::file_names::{hashed_stem, stem_among};
+use crate::results::slowdowns::{self, FixedSeeds, Measurements};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{interrupted, print_answer, print_failures};
-use crate::runner::file_names::{hashed_stem, stem_among};
+use crate::runner::failures::withhold_baseline_updates;
 use crate::runner::options::Jobs;
-use crate::runner::results::failures::withhold_baseline_updates;
 use crate::runner::simulate::RunSettings;
-use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
-use crate::runner::{noise, seed_list};
+use crate::seed_list;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::internal::input::has_extension;

@@ -5,8 +5,8 @@
 
 use crate::error::Result;
 use crate::process::print::text;
-use crate::runner::exit::print_answer;
-use crate::runner::results::history_file::History;
+use crate::results::exit::print_answer;
+use crate::results::history_file::History;
 use clap::Args;
 use groundhog_reports::Exit;
 use groundhog_reports::internal::history::{

@@ -3,7 +3,7 @@
 use super::moment::Moment;
 use crate::error::Result;
 use crate::process::invocation::command;
-use crate::runner::exit::print_answer;
+use crate::results::exit::print_answer;
 use groundhog_reports::Exit;
 use groundhog_sim::internal::external::{ExternalProgram, write_disk};
 use groundhog_sim::internal::world::DATA_DIRECTORY;

@@ -4,8 +4,8 @@ use super::{Arguments, disk, invariant_in_verdict, plan_node};
 use crate::error::Result;
 use crate::input::durations::parse_simulated_us;
 use crate::process::invocation::current_command_line;
-use crate::runner::exit::{exit_on_interrupt_within, print_failures};
-use crate::runner::node_state::{self, History};
+use crate::results::exit::{exit_on_interrupt_within, print_failures};
+use crate::results::node_state::{self, History, Inspector};
 use crate::runner::simulate::{RunSettings, gather_from};
 use clap::{ArgGroup, Args};
 use groundhog_reports::{Exit, Failure};
@@ -15,6 +15,11 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run_copying_disk, run_with_logs};
 use groundhog_sim::units::{NodeId, SimTime};
 use std::path::PathBuf;
+
+const INSPECTOR: Option<Inspector> = cfg_select! {
+    feature = "builtin" => Some(crate::builtin::state::INSPECTOR),
+    _ => None,
+};
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("look").args(["disk", "state"]).multiple(true)
@@ -59,7 +64,7 @@ pub struct Moment {
 pub fn main(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings, flag: &str) -> Result<Exit> {
     let options = &arguments.look_options;
     if options.state {
-        node_state::check(plan)?;
+        node_state::check(plan, INSPECTOR)?;
     }
     if let Some(folder) = &options.disk {
         disk::check(folder)?;
@@ -76,7 +81,7 @@ fn look(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings, flag: &s
         _ => return Err(format!("{flag} takes only one --node").into()),
     };
     let mut time = options.at.map(|us| SimTime(us.saturating_mul(1_000)));
-    let mut history = History::default();
+    let mut history = History::new(INSPECTOR);
     let mut occasion = "";
     if options.state || node.is_none() || time.is_none() || arguments.invariant.is_some() {
         let outcome;

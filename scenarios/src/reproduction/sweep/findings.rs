@@ -6,12 +6,12 @@
 use super::{Sweep, SweepState};
 use crate::process::external::with_program;
 use crate::process::invocation::{command, current_command_line};
+use crate::results::exit::WriteErrors;
+use crate::results::overlap;
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::diagnosis;
-use crate::runner::exit::WriteErrors;
 use crate::runner::explanation::{Explanation, describe_violation};
-use crate::runner::results::failures::{ShrinkResult, add_other_violations};
-use crate::runner::results::overlap;
+use crate::runner::failures::{ShrinkResult, add_other_violations};
 use crate::runner::shrinking::shrink;
 use crate::runner::simulate::{RunSettings, simulate};
 use groundhog_reports::internal::write_files;

@@ -371,7 +371,7 @@ mod tests {
         // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
         // be an error, rather than hold because the metric counts as 0.
         let account =
-            groundhog_sim::internal::metrics::Account::of_counts(10, &[("lost", 4)].into(), |_| None);
+            groundhog_sim::internal::metrics::MessageAccount::of_counts(10, &[("lost", 4)].into(), |_| None);
         let totals = Totals { seeds: 1, intended: 10, dispatched: 6, account, ..Totals::new("direct") };
         let metrics = Metrics::of(&totals);
         let check = |text| crate::requirements::requirement::Requirement::parse(text)?.resolve(&[&metrics]);

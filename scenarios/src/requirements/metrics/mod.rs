@@ -8,7 +8,7 @@ mod percentiles;
 
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::internal::metrics::NodeLoads;
-use groundhog_sim::internal::metrics::{Account, FaultEffect, FaultSize, Footprint, Period, Removal};
+use groundhog_sim::internal::metrics::{FaultEffect, FaultSize, Footprint, MessageAccount, Period, Removal};
 use groundhog_sim::internal::protection::LimitRefusal;
 use groundhog_sim::metrics::FOOTPRINT;
 use groundhog_sim::plan::Adjustment;
@@ -105,7 +105,7 @@ pub struct Metrics {
     /// has no metric.
     counters: BTreeSet<&'static str>,
     /// Of all seeds together.
-    pub account: Account,
+    pub account: MessageAccount,
     /// Messages per run, including the warm-up.
     pub messages: f64,
     /// The length of the measured time per run.

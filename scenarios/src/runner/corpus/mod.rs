@@ -9,8 +9,8 @@ pub use check::{CorpusResults, PART, check_all, skipped_failure};
 
 use crate::error::{Result, error_with_path};
 use crate::input::plan_file::parse_plan;
+use crate::process::output_file::check_replaceable;
 use crate::process::registration::{self, REGISTERED};
-use crate::runner::exit::check_replaceable;
 use groundhog_reports::internal::input::{FileKind, has_extension, without_gz};
 use groundhog_reports::internal::{file_stem, write_files};
 use groundhog_sim::plan::{Plan, Regression};

@@ -12,9 +12,10 @@ pub mod sources;
 
 use self::faults::{UnplannedFaults, cause, faults_until, link_fault, unlisted_faults};
 pub use self::settings::changed_settings;
+use crate::runner::diagnosis;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::{Explained, RunSettings, gather_from, simulate};
-use crate::runner::{diagnosis, timeline};
+use crate::runner::timeline;
 use groundhog_reports::Failure;
 use groundhog_reports::internal::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::internal::explore::shrink::Hints;

@@ -9,7 +9,7 @@ use crate::process::invocation::current_command_line;
 use crate::process::print::text;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::can_bind;
-use crate::runner::exit::with_verdict;
+use crate::results::exit::with_verdict;
 use crate::sizing::assumptions;
 use crate::sizing::experiment::assignment;
 use crate::sizing::limit::{HEADROOM_PERCENT, PEERS, find, sender_table};

@@ -11,7 +11,7 @@ use super::acceptances::{causes_without_server_crash, describe_own_timeout, desc
 use super::evidence::{Diagnosis, Incident};
 use super::history::History;
 use super::invariants::NoExit;
-use super::narrator::{self, Account};
+use super::narrator::{self, Narration};
 use super::packets::{describe_lost_reply, describe_wrap};
 use super::record::{Acceptance, Crash, Decision, Record, ServerUse};
 use super::service_invariants::Acknowledged;
@@ -203,7 +203,7 @@ impl Investigation {
     fn diagnose_finding(&self, finding: Finding, violation: &Violation) -> Option<Diagnosis> {
         let is_log = matches!(ExternalProgram::http()?.acted, Acted::Log(_));
         let story = Story::of(&self.record, finding.message)?;
-        let Account { mut diagnosis, mut crash, server_use } =
+        let Narration { mut diagnosis, mut crash, server_use } =
             narrator::explain_verdict(&story, finding.fact, is_log);
         let is_innocent = |crash: &mut Crash| {
             Some(crash.node) == self.record.server && self.histories[&crash.node].has_kept(&server_use)

@@ -28,7 +28,7 @@ const FORGERY_ADVICE: &str =
     "a forgery with the same id came first, so look for an id that is stored before its signature is checked";
 
 /// What a story shows, apart from the files that a crash lost.
-pub struct Account {
+pub struct Narration {
     pub diagnosis: Diagnosis,
     /// The crash that the diagnosis blames.
     pub crash: Option<Crash>,
@@ -44,7 +44,7 @@ fn advice(sentence: &str) -> Cause {
 }
 
 /// Explains the verdict on a message to a service. `is_log` is whether lines of the log are the effects.
-pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
+pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Narration {
     let actors = if let Fact::Repeated(_) = fact { story.actors() } else { story.requests.iter().collect() };
     let is_promise = |handling: &&Handling| matches!(fact, Fact::Lost { status, .. } if handling.request.answer() == Some(status));
     let first = actors.iter().copied().find(is_promise).unwrap_or(actors[0]);
@@ -135,7 +135,7 @@ pub fn explain_verdict(story: &Story<'_>, fact: Fact, is_log: bool) -> Account {
         ..Diagnosis::default()
     };
     let server_use = first.request.server_use.clone();
-    Account { diagnosis: with_story(diagnosis, story, interrupted, is_lost), crash: blamed, server_use }
+    Narration { diagnosis: with_story(diagnosis, story, interrupted, is_lost), crash: blamed, server_use }
 }
 
 /// Describes a process that `receiver` lacks. With a server, the worker of any replica may be the one that is missed.

@@ -14,11 +14,11 @@ pub struct User {
     id: u32,
     group: u32,
     /// `None` for a number that the user database does not list, which is common in containers.
-    pub account: Option<Account>,
+    pub account: Option<UserEntry>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Account {
+pub struct UserEntry {
     pub name: String,
     home: PathBuf,
 }
@@ -39,7 +39,7 @@ impl User {
     fn parse(line: &str) -> Option<Self> {
         let fields: Vec<&str> = line.split(':').collect();
         let [name, _password, id, group, .., home, _shell] = fields[..] else { return None };
-        let account = Account { name: name.to_owned(), home: home.into() };
+        let account = UserEntry { name: name.to_owned(), home: home.into() };
         Some(Self { id: id.parse().ok()?, group: group.parse().ok()?, account: Some(account) })
     }
 

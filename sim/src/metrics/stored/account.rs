@@ -1,8 +1,8 @@
-//! Builds the [`Account`] of results that have none: those of 0.1.13 and earlier, and those of a protection without an
+//! Builds the [`MessageAccount`] of results that have none: those of 0.1.13 and earlier, and those of a protection without an
 //! instrument. They count messages by one property at a time, so a class or a kind of fault is unknown.
 
 use crate::metrics::{FailureKind, OTHER_CAUSES, REFUSED_MESSAGES, THROUGHPUT};
-use crate::outcome::account::{Account, Loss, Offer, Period};
+use crate::outcome::account::{Loss, MessageAccount, Offer, Period};
 use std::collections::BTreeMap;
 
 const UNKNOWN: &str = "unknown";
@@ -19,7 +19,7 @@ pub const OLDER_FIGURES: [&str; 5] =
 
 type Counts = BTreeMap<&'static str, u64>;
 
-impl Account {
+impl MessageAccount {
     /// `losses` has the undelivered messages by cause, and `figure` returns the counts of the figure with an id.
     pub fn of_counts(offered: u64, losses: &Counts, figure: impl Fn(&str) -> Option<Counts>) -> Self {
         let count = |id: &str, name: &str| figure(id)?.get(name).copied();

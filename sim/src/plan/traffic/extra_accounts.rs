@@ -1,14 +1,14 @@
 //! Which account signs each message of a log that has more senders than a run can have nodes.
 
 use super::schedule_of;
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::plan::Plan;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, MessageId, NodeId};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ExtraAccounts {
-    /// The node of each action that has any, and the [`Account::number`] of each of its messages.
+    /// The node of each action that has any, and the [`SigningAccount::number`] of each of its messages.
     by_action: SortedMap<ActionId, (NodeId, Vec<u16>)>,
 }
 
@@ -29,26 +29,26 @@ impl ExtraAccounts {
     }
 
     /// The account that signs a message, unless that is its node's own.
-    pub fn get(&self, message: MessageId) -> Option<Account> {
+    pub fn get(&self, message: MessageId) -> Option<SigningAccount> {
         let (node, numbers) = self.by_action.get(&message.action)?;
         // The checks of liveness ask whether a node is served.
         if message.is_retry() {
             return None;
         }
         let number = numbers[message.ordinal as usize % numbers.len()];
-        (number > 0).then_some(Account { node: *node, number })
+        (number > 0).then_some(SigningAccount { node: *node, number })
     }
 
     /// The account with which `node` signs a message.
-    pub fn signer(&self, message: MessageId, node: NodeId) -> Account {
-        self.get(message).unwrap_or(Account::own(node))
+    pub fn signer(&self, message: MessageId, node: NodeId) -> SigningAccount {
+        self.get(message).unwrap_or(SigningAccount::own(node))
     }
 
-    pub fn all(&self) -> SortedSet<Account> {
+    pub fn all(&self) -> SortedSet<SigningAccount> {
         let mut accounts = SortedSet::new();
         for (node, numbers) in self.by_action.values() {
             for &number in numbers.iter().filter(|number| **number > 0) {
-                accounts.insert(Account { node: *node, number });
+                accounts.insert(SigningAccount { node: *node, number });
             }
         }
         accounts

@@ -5,7 +5,7 @@ use super::{datagrams, per_second};
 use crate::error::Result;
 use crate::process::invocation::command;
 use crate::process::print::text;
-use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures};
+use crate::results::exit::{exit_on_interrupt, print_answer, print_failures};
 use clap::Args;
 use groundhog_reports::internal::table;
 use groundhog_reports::{Exit, Failure};

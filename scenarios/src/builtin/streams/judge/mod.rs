@@ -5,7 +5,7 @@ mod line;
 mod signers;
 
 use crate::builtin::store::introducer_name;
-use crate::runner::judge::{Answer, Answering, Divergence, Judge, Opening, id_from_name};
+use crate::judge::{Answer, Answering, Divergence, Judge, Opening, id_from_name};
 use groundhog_engine::RecordName;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;

@@ -5,7 +5,7 @@
 
 use super::line::Arriving;
 use super::{CRYPTO, NETWORK};
-use crate::runner::judge::id_from_name;
+use crate::judge::id_from_name;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::message::MessageKind;

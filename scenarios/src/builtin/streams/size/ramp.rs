@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::process::invocation::current_command_line;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
-use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
+use crate::results::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
 use clap::Args;
 use groundhog_reports::internal::{Sizing, table, write_files, write_sizing};
 use groundhog_reports::{Exit, Failure, RunFolder};

@@ -11,7 +11,7 @@
 use super::coverage::count_coverage;
 use super::history::{Acceptance, Decision, History};
 use super::shared_history::SharedHistory;
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::Effect;
 use crate::program::prelude::*;
 
@@ -88,7 +88,7 @@ impl Judge for ActedOnce {
         found.checked();
         // Only an acceptance can violate this invariant.
         let Decision { node, life, record, message, signed, refusal: None, .. } = decision else { return };
-        if signed.sender == Account::own(node) {
+        if signed.sender == SigningAccount::own(node) {
             let did = format!("acted on message {message}, which is its own");
             return found.violation_about(ViolationSubject::message(node, message), did);
         }

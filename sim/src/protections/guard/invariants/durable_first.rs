@@ -5,7 +5,7 @@
 //! the sequence or accept it again. The same holds for the files that an open has restored.
 
 use super::records::{GuardRecord, PeerRecordNames, peer_record_names};
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::{Effect, EffectKind, FileId, FileVersion, RecordImage, View};
 use crate::ledger::paged_map::PagedMap;
 use crate::plan::traffic::ExtraAccounts;
@@ -17,7 +17,7 @@ use groundhog_engine::units::WallMs;
 
 #[derive(Clone, Copy, Debug)]
 struct SignedMessage {
-    sender: Account,
+    sender: SigningAccount,
     sequence: u64,
     /// The timestamp in the message, from the sender's wall clock.
     stamped: WallMs,

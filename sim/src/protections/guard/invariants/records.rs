@@ -3,7 +3,7 @@
 //! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
 //! that remain. Only an unavoidable effect excuses one.
 
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
@@ -30,10 +30,11 @@ pub(super) fn has_journal_fault_effect(view: &dyn View, node: NodeId, since_boot
 }
 
 /// The name of each account's record in its peers' stores.
-pub(super) type PeerRecordNames = FxHashMap<Account, RecordName>;
+pub(super) type PeerRecordNames = FxHashMap<SigningAccount, RecordName>;
 
 pub(super) fn peer_record_names(plan: &Plan) -> PeerRecordNames {
-    let accounts = plan.nodes.iter().map(|node| Account::own(node.id)).chain(ExtraAccounts::of(plan).all());
+    let accounts =
+        plan.nodes.iter().map(|node| SigningAccount::own(node.id)).chain(ExtraAccounts::of(plan).all());
     accounts.map(|account| (account, record_name(&canonical_key(account.did(plan.seed))))).collect()
 }
 
@@ -43,7 +44,7 @@ pub(super) struct GuardRecord {
     pub node: NodeId,
     pub name: RecordName,
     /// `None` for the node's own lease.
-    peer: Option<Account>,
+    peer: Option<SigningAccount>,
 }
 
 impl GuardRecord {
@@ -51,7 +52,7 @@ impl GuardRecord {
         Self { node, name: *LEASE, peer: None }
     }
 
-    pub const fn of_peer(node: NodeId, peer: Account, name: RecordName) -> Self {
+    pub const fn of_peer(node: NodeId, peer: SigningAccount, name: RecordName) -> Self {
         Self { node, name, peer: Some(peer) }
     }
 

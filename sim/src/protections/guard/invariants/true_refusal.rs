@@ -8,7 +8,7 @@
 use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
 use super::shared_history::SharedHistory;
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Call;
 use crate::protections::guard::excuse::RefusalKind::{self, *};
@@ -90,7 +90,7 @@ impl TrueRefusal {
             Replay | Floor => return assess_replay_refusal(decision, reason, found),
             // The peer table can be full only if the receiver may remember enough other senders to fill it.
             Full => decision.other_entries >= limits.max_peers,
-            Own => signed.sender == Account::own(node),
+            Own => signed.sender == SigningAccount::own(node),
             Stale => now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(decision, found),
             Future => signed.stamped_ms > now_ms + limits.max_skew_ms,
             Forgotten => self.may_be_forgotten(decision, now_ms, found),

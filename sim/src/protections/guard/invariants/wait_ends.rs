@@ -6,11 +6,11 @@
 
 use super::history::{Decision, History};
 use super::shared_history::SharedHistory;
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::program::prelude::*;
 
 /// A receiver and a sender, in that order.
-type Pair = (NodeId, Account);
+type Pair = (NodeId, SigningAccount);
 
 /// An outage that has not ended yet.
 #[derive(Debug)]

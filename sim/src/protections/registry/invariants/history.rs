@@ -3,7 +3,7 @@
 //! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
 //! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
 
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::ledger::paged_map::PagedMap;
 use crate::plan::traffic::ExtraAccounts;
 use crate::program::prelude::*;
@@ -24,7 +24,7 @@ pub struct Decision {
     pub now_s: u64,
     /// Whether its author signed it.
     pub authentic: bool,
-    pub author: Account,
+    pub author: SigningAccount,
     /// The number of the message's certificate.
     pub certificate: u64,
     /// The author's newest certificate among the messages that this incarnation has handled.
@@ -157,7 +157,7 @@ struct RegistryHistory {
     /// Messages that were refused because the registry was full.
     refused_as_full: PagedMap<MessageId, ()>,
     /// The newest certificate number of each author.
-    newest_certificates: SortedMap<Account, u64>,
+    newest_certificates: SortedMap<SigningAccount, u64>,
 }
 
 impl RegistryHistory {

@@ -4,7 +4,7 @@
 //! full, a table in the report therefore compares its busiest client with the rest.
 
 use super::history::{Decision, SharedHistory};
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::ledger::paged_map::PagedMap;
 use crate::program::prelude::*;
 use crate::words::counted;
@@ -25,7 +25,7 @@ pub(super) struct Limit {
     /// The configured limit, which labels the row of the report.
     limit: u64,
     /// By server, and then by author, which is the client that created the message.
-    outcomes: SortedMap<NodeId, SortedMap<Account, Outcomes>>,
+    outcomes: SortedMap<NodeId, SortedMap<SigningAccount, Outcomes>>,
     was_ever_full: bool,
 }
 

@@ -2,7 +2,7 @@
 
 use super::closed_loop::Timings;
 use crate::builtin::streams::bench::per_second;
-use crate::runner::calibration::percentile_of;
+use crate::calibration::percentile_of;
 use groundhog_reports::internal::duration;
 use groundhog_sim::internal::words::count;
 use serde::Serialize;

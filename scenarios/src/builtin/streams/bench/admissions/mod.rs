@@ -13,13 +13,13 @@ mod predict;
 
 pub use predict::time_admission;
 
+use crate::calibration::scratch_directory;
 use crate::error::{CallError, Result};
 use crate::input::arguments::parse_bug;
 use crate::input::durations::parse_simulated_us;
 use crate::process::invocation::current_command_line;
+use crate::results::exit::{interrupted, print_failures};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{interrupted, print_failures};
-use crate::runner::scratch_directory;
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::AdmitError;

@@ -8,17 +8,17 @@ use super::lanes::{LaneLoad, Sleep};
 use super::load::{STREAMS_MAX, prepare_transactions, wall_now};
 use super::node::sign_envelope;
 use crate::builtin::streams::bench::per_second;
+use crate::calibration::scratch_directory::{describe_location, subdirectory};
+use crate::calibration::{
+    DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, thread_time_ns, verification_ns,
+    warn_of_debug_build,
+};
 use crate::error::Result;
 use crate::input::scenario_file::{Setting, profile};
 use crate::process::print::progress::Progress;
 use crate::process::print::text::{self, wrapped};
-use crate::runner::calibration::{
-    DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, thread_time_ns, verification_ns,
-    warn_of_debug_build,
-};
 use crate::runner::campaign::cores;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::scratch_directory::{describe_location, subdirectory};
 use bytes::Bytes;
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::native::NativeMachine;

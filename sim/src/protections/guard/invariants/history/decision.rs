@@ -10,7 +10,7 @@
 //! A sender can have several counters over a run: a new one in memory for each boot in which it runs the
 //! legacy release, and one durable counter after its upgrade.
 
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::protections::guard::invariants::records::GuardRecord;
 use crate::units::{Life, MessageId, NodeId, SimTime};
 
@@ -88,7 +88,7 @@ pub struct Acceptance {
 /// The sender, sequence and timestamp of a signed message.
 #[derive(Clone, Copy, Debug)]
 pub struct Signed {
-    pub sender: Account,
+    pub sender: SigningAccount,
     pub sequence: u64,
     pub stamped_ms: u64,
     /// The boot whose in-memory counter issued the sequence, or `None` for the durable counter.

@@ -12,7 +12,7 @@
 //! which declaration started a migration quarantine. It keeps the latest possible start, so that a correct
 //! guard never seems to wait too long.
 
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::ClockSpan;
 use crate::sorted::SortedMap;
 use crate::units::SimTime;
@@ -20,9 +20,9 @@ use crate::units::SimTime;
 #[derive(Debug, Default)]
 pub(super) struct UpgradeQuarantines {
     /// The quarantine of each sender that has declared a durable counter to this boot.
-    migrations: SortedMap<Account, MigrationQuarantine>,
+    migrations: SortedMap<SigningAccount, MigrationQuarantine>,
     /// When each sender was first accepted after its upgrade quarantine.
-    ended_at: SortedMap<Account, SimTime>,
+    ended_at: SortedMap<SigningAccount, SimTime>,
 }
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl BootQuarantineEnd {
 
 impl UpgradeQuarantines {
     /// Whether the sender's next declaration of a durable counter may start its migration quarantine.
-    pub fn may_start_migration(&self, sender: Account) -> bool {
+    pub fn may_start_migration(&self, sender: SigningAccount) -> bool {
         self.migrations.get(&sender).is_none_or(|quarantine| quarantine.may_start_later)
     }
 
@@ -61,7 +61,7 @@ impl UpgradeQuarantines {
     /// some time between `arrived_at` and its verdict at `decided_at`.
     pub fn record_declaration(
         &mut self,
-        sender: Account,
+        sender: SigningAccount,
         arrived_at: SimTime,
         decided_at: SimTime,
         boot_quarantine_end: BootQuarantineEnd,
@@ -76,23 +76,23 @@ impl UpgradeQuarantines {
     }
 
     /// The latest time at which the sender's migration quarantine can have begun, if this boot has one.
-    pub fn migration_start(&self, sender: Account) -> Option<SimTime> {
+    pub fn migration_start(&self, sender: SigningAccount) -> Option<SimTime> {
         self.migrations.get(&sender).map(|quarantine| quarantine.latest_start)
     }
 
     /// Records that the sender's quarantine was over at `at`, unless an earlier end is known.
-    pub fn record_end(&mut self, sender: Account, at: SimTime) {
+    pub fn record_end(&mut self, sender: SigningAccount, at: SimTime) {
         self.ended_at.entry(sender).or_insert(at);
     }
 
     /// Allows the sender another quarantine, because a fault may have changed the record which shows that it
     /// has completed one.
-    pub fn forget_end(&mut self, sender: Account) {
+    pub fn forget_end(&mut self, sender: SigningAccount) {
         self.ended_at.remove(&sender);
     }
 
     /// Whether the sender's quarantine is known to have been over at `time`.
-    pub fn had_ended_by(&self, sender: Account, time: SimTime) -> bool {
+    pub fn had_ended_by(&self, sender: SigningAccount, time: SimTime) -> bool {
         self.ended_at.get(&sender).is_some_and(|ended_at| *ended_at <= time)
     }
 

@@ -3,7 +3,7 @@
 use super::decision::{Acceptance, Decision, Signed};
 use super::quarantines::{BootQuarantineEnd, UpgradeQuarantines};
 use super::sequences::Sequences;
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::View;
 use crate::ledger::paged_map::PagedMap;
 use crate::protections::guard::Config;
@@ -41,7 +41,7 @@ impl Verdict {
 }
 
 /// A sender, and the [`Signed::legacy_boot`] that selects one of its counters.
-type CounterId = (Account, Option<Life>);
+type CounterId = (SigningAccount, Option<Life>);
 
 /// The history of one node as a receiver.
 #[derive(Debug, Default)]
@@ -68,13 +68,13 @@ pub(super) struct Receiver {
     counters: SortedMap<CounterId, Sequences>,
     quarantines: UpgradeQuarantines,
     /// For each peer, the `ready_at` of the latest boot that found its record damaged by a fault.
-    damaged_at: SortedMap<Account, SimTime>,
+    damaged_at: SortedMap<SigningAccount, SimTime>,
     /// Whether a fault has left the journal incomplete, and no message has been accepted since. Each boot then
     /// quarantines all peers.
     is_journal_incomplete: bool,
     messages: PagedMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
-    arrivals_by_sender: SortedMap<Account, u64>,
+    arrivals_by_sender: SortedMap<SigningAccount, u64>,
 }
 
 /// The copies of one message at one receiver. Fields without a comment are as in [`Decision`].
@@ -285,8 +285,11 @@ impl Receiver {
         let may_meet_old_sequences = verdict.is_replayed
             && (self.may_be_in_upgrade_quarantine(verdict, config)
                 || self.may_have_evicted_peers(verdict.node, config));
-        let may_skip_migration =
-            self.inherited_durable.iter().flatten().any(|peer| Account::own(*peer) == verdict.signed.sender);
+        let may_skip_migration = self
+            .inherited_durable
+            .iter()
+            .flatten()
+            .any(|peer| SigningAccount::own(*peer) == verdict.signed.sender);
         config.checks_counters(verdict.node, self.life) && !may_meet_old_sequences && !may_skip_migration
     }
 

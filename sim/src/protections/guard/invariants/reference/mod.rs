@@ -20,7 +20,7 @@ mod stored;
 mod tables;
 
 use super::coverage::{DEFAULT_TABLE_FULL, ROOM_BESIDE_DORMANT};
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::invariants::{EffectKind, InvariantKind};
 use crate::plan::DiskOperation;
 use crate::plan::traffic::ExtraAccounts;
@@ -223,7 +223,9 @@ impl Judge for Verdicts {
         // Register the record names of each possible peer, under every spelling of its name. A store can
         // start with records of `inherited_peers` peers, which may be more than the network has nodes.
         let named_nodes = self.config.inherited_peers.max(plan.nodes.len() as u16);
-        for account in (0..named_nodes).map(NodeId).map(Account::own).chain(ExtraAccounts::of(plan).all()) {
+        for account in
+            (0..named_nodes).map(NodeId).map(SigningAccount::own).chain(ExtraAccounts::of(plan).all())
+        {
             let did = account.did(plan.seed);
             let record = self.names.add_spellings(did);
             self.names.peers.insert(did, KnownPeer { account, record });

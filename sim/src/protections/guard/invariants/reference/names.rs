@@ -3,7 +3,7 @@
 //! A store can have several records of one peer, under different spellings of its name. The *canonical*
 //! record is the one that the current release writes, and the model identifies the peer by it.
 
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::protections::guard::format::{LEASE_KEY, canonical_key, storage_keys};
 use groundhog_engine::RecordName;
 use groundhog_engine::identity::Did;
@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 
 #[derive(Clone, Copy)]
 pub(super) struct KnownPeer {
-    pub account: Account,
+    pub account: SigningAccount,
     /// Its canonical record.
     pub record: RecordName,
 }

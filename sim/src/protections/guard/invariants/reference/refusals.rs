@@ -2,7 +2,7 @@
 //! is consulted, and what a refusal must report to its caller.
 
 use super::{Context, Mismatch, expect_equal};
-use crate::accounts::Account;
+use crate::accounts::SigningAccount;
 use crate::protections::guard::calls::{Call, Provenance};
 use groundhog_engine::guard::Refused;
 use groundhog_engine::guard::conduct::Violation;
@@ -17,7 +17,7 @@ pub(super) fn early_refusals(
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
     let is_own = |name: Did| {
-        context.names.peers.get(&name).is_some_and(|peer| peer.account == Account::own(context.node))
+        context.names.peers.get(&name).is_some_and(|peer| peer.account == SigningAccount::own(context.node))
     };
     let Provenance { signer, is_forged, .. } = call.provenance;
     // The connection leads back to this node, which must not penalise itself for a forgery.

@@ -13,11 +13,11 @@ mod checker;
 pub mod worker;
 
 use super::Arguments;
+use crate::calibration::scratch_directory::describe_location;
 use crate::error::Result;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::scratch_directory::describe_location;
 use checker::{ExposedTransaction, KillChecker, Line};
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::SEQUENCE_LEASE;
