@@ -43,10 +43,10 @@ pub mod external {
     pub use crate::external::{
         Diagnosis, ExternalProgram, Investigation, NOT_TESTED_WITHOUT_TRACE, OperationLog, ProcessNamespace,
         RefusedContact, SetupError, SmallCases, allowed_write_warning, describe_progress, diagnose,
-        explain_aliases, has_never_matched, has_retrying_senders, hide_in_output, outside_server_warning,
-        protection, shut_down, spawn_in_own_group, split_abort_reason, try_first_contact, with_short_wait,
-        write_disk,
+        explain_aliases, has_never_matched, has_retrying_senders, outside_server_warning, protection,
+        shut_down, spawn_in_own_group, split_abort_reason, try_first_contact, with_short_wait, write_disk,
     };
+    pub use crate::secrets::hide_in_output;
 }
 
 pub mod latency {

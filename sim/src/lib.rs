@@ -100,6 +100,7 @@ pub mod protections;
 mod quantity;
 mod random;
 pub mod run;
+mod secrets;
 mod sorted;
 pub mod units;
 mod untested;

@@ -58,5 +58,4 @@ pub use process::stderr::split_abort_reason;
 pub use protection::protection;
 pub use protection::service::has_retrying_senders;
 pub use system::confinement::ProcessNamespace;
-pub use system::secrets::hide_in_output;
 pub use system::workspace::{shut_down, spawn_in_own_group};

@@ -15,6 +15,7 @@ use crate::ledger::causes::Queue;
 use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
 use crate::plan::Phase;
+use crate::secrets::masked_text;
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind};
 
@@ -127,7 +128,8 @@ impl World {
             audit.note_fault(node, operation, error.is_some());
         }
         // Name the files in the timeline's line for the next event.
-        self.ledger.annotate(|| Annotation::Files(self.storage.disk(node).files_of(&call.request)));
+        self.ledger
+            .annotate(|| Annotation::Files(masked_text(&self.storage.disk(node).files_of(&call.request))));
         if self.crash_at_phase(key, Phase::After) {
             return;
         }

@@ -4,8 +4,8 @@
 //! [`Loss`]es. An undone operation that left no difference in any file is not a loss.
 
 use super::operation::{Operation, is_within, parent};
-use crate::external::system::secrets::masked_text;
 use crate::ledger::effects::{Effect, EffectCause};
+use crate::secrets::masked_text;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use crate::world::disk::{LostKind, LostOperation};
@@ -179,7 +179,7 @@ fn describe_change(kind: &LostKind, old_path: &str, path: &str) -> String {
 fn describe_damage(effect: &Effect) -> Loss {
     let path = relative_path(&effect.path).to_owned();
     Loss {
-        description: masked_text(&effect.describe(&path)),
+        description: effect.describe(&path),
         path,
         operations: Vec::new(),
         is_mapped: false,

@@ -4,7 +4,7 @@
 //! The trace recorder derives them from system calls, and the `Mirror` applies them
 //! to the simulated disk.
 
-use crate::external::system::secrets::masked_text;
+use crate::secrets::masked_text;
 use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;

@@ -6,7 +6,7 @@
 use crate::external::boot::credentials::{HIDDEN, without_secrets};
 use crate::external::boot::event::printable;
 use crate::external::command::ExternalProgram;
-use crate::external::system::secrets::masked;
+use crate::secrets::masked;
 
 pub(super) fn describe_call(server_index: usize, bytes: &[u8]) -> String {
     describe(server_index, if is_mysql_login(bytes) { HIDDEN } else { bytes }, postgres_call)

@@ -4,7 +4,7 @@
 //! than a few plain words therefore gets an *alias*, which only the terminal explains.
 
 use crate::external::process::stderr::printable;
-use crate::external::system::secrets::masked;
+use crate::secrets::masked;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -2,8 +2,8 @@
 
 use crate::external::system::file_name::{escape, is_unprintable};
 use crate::external::system::pipe::Lines;
-use crate::external::system::secrets::{masked, split_quotations};
 use crate::run::OUTPUT_SEPARATOR;
+use crate::secrets::{masked, split_quotations};
 use std::collections::VecDeque;
 
 const FIRST_LINES: usize = 8;

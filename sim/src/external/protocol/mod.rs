@@ -6,9 +6,9 @@
 pub(super) mod numbering;
 pub(super) mod wire;
 
-use crate::external::system::secrets::{masked, masked_text, quotation};
 use crate::program::attacks::forgeries::SignatureDefect;
 use crate::program::attacks::respelling::Spelling;
+use crate::secrets::{masked, masked_text, quotation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

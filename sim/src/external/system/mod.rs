@@ -7,7 +7,6 @@ pub(super) mod file_name;
 pub(super) mod pipe;
 pub(super) mod port;
 mod process_tree;
-pub(super) mod secrets;
 pub(super) mod shared_memory;
 pub(super) mod socket;
 pub(super) mod threads;

@@ -26,6 +26,7 @@ pub use watermarks::Watermarks;
 
 use super::view::RecordImage;
 use crate::plan::DiskOperation;
+use crate::secrets::masked_text;
 use crate::units::{FaultId, Life, SimTime};
 use bytes::Bytes;
 use groundhog_engine::RecordName;
@@ -209,6 +210,7 @@ impl Effect {
 
     /// A sentence about the effect that refers to the file as `file`.
     pub fn describe(&self, file: &str) -> String {
+        let file = &masked_text(file);
         let cause = match self.cause {
             EffectCause::PowerFailure => "a power failure",
             EffectCause::FailedFlush => "a failed flush",

@@ -2,7 +2,7 @@
 
 use super::placeholders::found_in;
 use super::{Acted, RequestFile};
-use crate::external::system::secrets::MIN_UNIQUE_BYTES;
+use crate::secrets::MIN_UNIQUE_BYTES;
 
 /// Separates the values of a template, including its placeholders, from their surroundings.
 fn is_separator(character: char) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::external::boot::credentials::without_secrets;
 use crate::external::boot::event::printable;
-use crate::external::system::secrets::quotation;
+use crate::secrets::quotation;
 use std::fmt::Display;
 use ureq_proto::BodyMode;
 use ureq_proto::client::state::{RecvBody, RecvResponse};

@@ -1,4 +1,4 @@
-//! Hides known secrets in the output of a real process, and keeps that output apart from text that goes into files.
+//! Hides known secrets in the output and the file names of a real process, and keeps that output apart from text that goes into files.
 
 use crate::sorted::SortedSet;
 use std::sync::{PoisonError, RwLock};
