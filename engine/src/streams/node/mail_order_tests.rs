@@ -148,6 +148,30 @@ async fn passes_that_never_wait_for_the_disk_still_deliver_mail() {
     assert_eq!(*locked(&pass.dispatched), Vec::from_iter(0..9));
 }
 
+/// Never finishes a dispatch, and counts the mail that is admitted.
+struct Stuck(Mutex<usize>);
+
+impl Application<()> for Stuck {
+    async fn dispatch(&self, (): &(), _: &Verified, _: VerdictKind) {
+        std::future::pending().await
+    }
+
+    fn observe(&self, (): &mut (), step: Step<'_>) {
+        *locked(&self.0) += usize::from(matches!(step, Step::Admitting { .. }));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_two_passes_timed_out_in_their_first_dispatch_the_next_dispatches_at_once() {
+    let node = boot(&TestMachine::new(), None).await;
+    for expected_admissions in [10, 10, 1] {
+        let stuck = Stuck(Mutex::new(0));
+        let pass = node.drain_inbox((0..10).map(mail).collect(), &stuck, drop);
+        assert!(tokio::time::timeout(Duration::from_secs(1), pass).await.is_err());
+        assert_eq!(*locked(&stuck.0), expected_admissions);
+    }
+}
+
 #[tokio::test]
 async fn full_custody_is_delivered_again_whatever_digests_the_carrier_gives() {
     let machine = TestMachine::new();
