@@ -123,6 +123,20 @@ mod tests {
     }
 
     #[test]
+    fn a_refusal_is_judged_at_its_arrival_however_late_it_is_answered() {
+        let mut ledger = one_slot_with_a_floor_of(1);
+        let first = short_lived(OLD_ORIGIN, RECEIVER, 1);
+        let refused = short_lived(NEW_ORIGIN, RECEIVER, 1);
+        arrive(&mut ledger, 1, &first, slot(0));
+        arrive(&mut ledger, 2, &refused, slot(0));
+        let much_later_ms = 1_000_000_000;
+        arrive(&mut ledger, much_later_ms, &short_lived(OLD_ORIGIN + 2, RECEIVER, 1), Introducer::Own);
+        answer(&mut ledger, &first, Answer::Verdict(VerdictKind::First));
+        answer(&mut ledger, &refused, Answer::Refused(CAPACITY));
+        assert_eq!(ledger.finish().len(), 0);
+    }
+
+    #[test]
     fn an_advance_answered_before_the_first_admission_extends_the_stream() {
         // The slot has a floor of one stream. It refuses a new stream when the old stream's first transaction
         // is spent and its second is not. The two orders are indices into `batch`.

@@ -220,7 +220,7 @@ impl ReferenceSlots {
         let pending = self.pending_counts.get(&arrival.introducer).copied().unwrap_or(0);
         // Only a slot has a connection. For other introducers, the number of started streams has no bound.
         let started = self.started_by_connection.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
-        self.refresh_and_prune(arrival.introducer);
+        self.refresh_and_prune(arrival.introducer, arrival.wall);
         let possible = self.possible.entry(arrival.introducer).or_default();
         let unspent = possible.iter().rev().take_while(|(spent, _)| *spent >= arrival.wall).count();
         // The refusal was decided before this answer, and streams may have moved in between.

@@ -122,8 +122,8 @@ impl ReferenceSlots {
     }
 
     /// Corrects the introducer's keys that have passed, and drops the entries that were spent more than
-    /// `MAY_LINGER_MS` ago.
-    pub(super) fn refresh_and_prune(&mut self, introducer: Introducer) {
+    /// `MAY_LINGER_MS` before a refusal was decided. A stuck disk can delay its answer for much longer.
+    pub(super) fn refresh_and_prune(&mut self, introducer: Introducer, decided_at: WallMs) {
         let highest_clock = self.highest_clock;
         let possible = self.possible.entry(introducer).or_default();
         let passed_keys: Vec<_> = possible.range(..(highest_clock, usize::MIN)).copied().collect();
@@ -134,7 +134,7 @@ impl ReferenceSlots {
         }
         let possible = self.possible.entry(introducer).or_default();
         while let Some((spent, stream)) = possible.first().copied()
-            && spent.plus_ms(MAY_LINGER_MS) < highest_clock
+            && spent.plus_ms(MAY_LINGER_MS) < highest_clock.min(decided_at)
         {
             possible.pop_first();
             let state = &mut self.streams[stream];
