@@ -6,7 +6,8 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use groundhog_reports::internal::adjustment_lines;
 use groundhog_sim::internal::metrics::EFFECT_PREFIX;
-use groundhog_sim::plan::{Adjustment, Draw};
+use groundhog_sim::internal::plan::series::Series;
+use groundhog_sim::plan::{Adjustment, Draw, Scenario};
 
 /// The metrics of a kind of fault that mean something even if no message met it. Replays can follow any crash.
 const WITHOUT_MESSAGES: [&str; 6] = ["struck", "idle", "packets", "met", "links", "duplicated"];
@@ -20,6 +21,10 @@ impl Target {
         }
         let mut adjustments = metrics.adjustments.clone();
         adjustments.retain(|adjustment| !adjustment.harmless && !self.follows_from_settings(adjustment));
+        if self.as_scenario().is_some_and(has_only_optional_faults) {
+            // A seed in which no fault struck is like one that the scenario gives none.
+            adjustments.retain(|adjustment| adjustment.key != "faults");
+        }
         if adjustments.is_empty() {
             return unmet_fault(check, metrics);
         }
@@ -43,6 +48,13 @@ impl Target {
             }),
         }
     }
+}
+
+/// Whether the scenario has random faults, and the number of each kind can be 0.
+fn has_only_optional_faults(scenario: &Scenario) -> bool {
+    let mut counts = Vec::from_iter(Series::all(scenario).iter().map(Series::key));
+    counts.retain(|key| !["load.", "adversaries."].iter().any(|section| key.path.starts_with(section)));
+    !counts.is_empty() && counts.iter().all(|key| scenario.distribution(key).bounds().0 == 0)
 }
 
 /// Objects if `check` limits the cost of a fault that could not have had any.

@@ -111,6 +111,15 @@ fn a_stall_strikes_the_channel_of_the_flow() {
 }
 
 #[test]
+fn a_seed_whose_fault_misses_is_judged_only_if_the_scenario_has_seeds_without_one() {
+    // The guard of a node without messages writes nothing after its boot.
+    let keys = "protection = 'guard'\nnodes = 40\nload = { bursts = 1, messages = 1, replays = 0 }\ndisks.lasts_ms = 1\n";
+    let run = "run mine.toml --seeds 6 --require undelivered==0";
+    scenario(&format!("{keys}disks.slow = 1")).assert_prints(run, exit::INCOMPLETE, "faults 1 -> 0");
+    scenario(&format!("{keys}disks.slow = {{ min = 0, max = 1 }}")).run(run, exit::SUCCESS);
+}
+
+#[test]
 fn a_disk_has_blocks_of_4_kib_unless_the_scenario_says_otherwise() {
     let folder = scenario(&format!("protection = 'guard'\n{STAR}machines.disk_capacity_bytes = '1GB'\n"));
     let used = |settings: &str| folder.json(&format!("run mine.toml --json {settings}"))["figures"].take();
