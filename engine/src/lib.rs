@@ -48,12 +48,11 @@
 //! production.
 
 pub mod bugs;
-mod commit;
+#[doc(hidden)]
+pub mod commit;
 pub mod guard;
 pub mod host;
 pub mod identity;
-#[doc(hidden)]
-pub mod internal;
 mod named;
 pub mod receipts;
 pub mod registry;

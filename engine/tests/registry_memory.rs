@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt;
 use groundhog_engine::host::memory::MemoryMachine;
-use groundhog_engine::internal::registry::max_memory_bytes;
+use groundhog_engine::registry::memory::max_memory_bytes;
 use groundhog_engine::registry::{Message, MessageId, Registry, RegistryConfig};
 use groundhog_engine::units::WallMs;
 use sha2::{Digest, Sha256};

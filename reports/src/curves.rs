@@ -2,7 +2,7 @@
 //! result with the prediction of a formula.
 
 /// The points of a curve, each as the load, the simulated value and the formula's prediction.
-pub type CurvePoints = Vec<(u64, u64, u64)>;
+pub(crate) type CurvePoints = Vec<(u64, u64, u64)>;
 
 /// The results of a sizing experiment.
 #[derive(Clone, Debug)]

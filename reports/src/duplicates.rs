@@ -2,7 +2,7 @@
 
 use crate::format::count;
 use crate::totals::Totals;
-use groundhog_sim::plan::Plan;
+use groundhog_core::plan::Plan;
 
 /// The invariants that forbid a second act.
 const ACTS_ONCE: [&str; 5] = [

@@ -1,8 +1,8 @@
 //! Formats numbers, durations and names for display.
 
-pub use groundhog_sim::internal::words::{count, counted};
+pub use groundhog_core::words::{count, counted};
 
-use groundhog_sim::internal::plan::swarm::{Level, Levels};
+use groundhog_core::plan::swarm::{Level, Levels};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;

@@ -7,8 +7,8 @@
 use crate::format::{file_stem, reserve_unique_name};
 use crate::report::Report;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::latency::Latency;
+use groundhog_core::figures::Shape;
+use groundhog_core::latency::Latency;
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::Deserializer;
 use hdrhistogram::serialization::V2DeflateSerializer;

@@ -45,19 +45,25 @@
 //! Equal outcomes produce identical bytes, apart from the elapsed real time in [`Report::real`]. Each file
 //! is written atomically.
 
-mod compare;
-mod csv;
-mod curves;
+#[doc(hidden)]
+pub mod compare;
+#[doc(hidden)]
+pub mod csv;
+#[doc(hidden)]
+pub mod curves;
 mod duplicates;
 mod effects;
-mod failure;
-mod folder;
-mod format;
-mod histograms;
-mod history;
-mod input;
 #[doc(hidden)]
-pub mod internal;
+pub mod failure;
+#[doc(hidden)]
+pub mod folder;
+#[doc(hidden)]
+pub mod format;
+mod histograms;
+#[doc(hidden)]
+pub mod history;
+#[doc(hidden)]
+pub mod input;
 mod junit;
 mod limits;
 mod messages;
@@ -65,23 +71,34 @@ mod overview;
 mod page;
 mod plot;
 mod report;
-mod requirement;
+#[doc(hidden)]
+pub mod requirement;
 mod scenario_facts;
-mod sections;
-mod sequence_diagram;
-#[expect(missing_docs, reason = "it is internal")]
-mod sizing;
+#[doc(hidden)]
+pub mod sections;
+#[doc(hidden)]
+pub mod sequence_diagram;
+#[doc(hidden)]
+pub mod sizing;
 mod stages;
 mod steady_row;
-mod summary;
-mod terminal;
-mod text;
-mod timeline;
-mod totals;
+#[doc(hidden)]
+pub mod summary;
+#[doc(hidden)]
+pub mod terminal;
+#[doc(hidden)]
+pub mod text;
+#[doc(hidden)]
+pub mod timeline;
+#[doc(hidden)]
+pub mod totals;
 mod trace;
-mod unit;
-mod untested;
-mod write;
+#[doc(hidden)]
+pub mod unit;
+#[doc(hidden)]
+pub mod untested;
+#[doc(hidden)]
+pub mod write;
 
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
 pub use failure::{Exit, Failure, block, exit};

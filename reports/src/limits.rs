@@ -2,7 +2,7 @@
 
 use crate::format::counted;
 use crate::totals::Totals;
-use groundhog_sim::internal::protection::LimitRefusal;
+use groundhog_core::protection::limit::LimitRefusal;
 
 /// What a limit has refused.
 #[derive(Clone, Copy)]

@@ -2,8 +2,10 @@
 
 use crate::csv::csv;
 use crate::overview::format_period;
-use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord, Stage};
-use groundhog_sim::units::SimTime;
+use groundhog_core::metrics::record::{MessageLog, MessageRecord};
+use groundhog_core::metrics::stages::Stage;
+use groundhog_core::outcome::account::FailureKind;
+use groundhog_core::units::SimTime;
 
 const COLUMNS: [&str; 12] = [
     "message",

@@ -10,15 +10,17 @@ use crate::scenario_facts::ScenarioFacts;
 use crate::stages;
 use crate::totals::{CUSTODY_STALLS, Totals, tested};
 use crate::unit::Unit;
-use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{Counts, LONG_OUTAGE_NS, Loss, Measurements, Period};
-use groundhog_sim::internal::words::fault_name;
-use groundhog_sim::ledger::loss::LossCause;
-use groundhog_sim::metrics::{
+use groundhog_core::figures::{Cell, Figure, LimitUse, Shape};
+use groundhog_core::ledger::loss::LossCause;
+use groundhog_core::metrics::effects::outages::LONG_OUTAGE_NS;
+use groundhog_core::metrics::measurements::{Counts, Measurements};
+use groundhog_core::metrics::{
     BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
-use groundhog_sim::plan::Plan;
-use groundhog_sim::protections;
+use groundhog_core::outcome::account::{Loss, Period};
+use groundhog_core::plan::Plan;
+use groundhog_core::protections;
+use groundhog_core::words::fault_name;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

@@ -6,10 +6,10 @@ use crate::history::NightlyRun;
 use crate::requirement::RequirementResult;
 use crate::scenario_facts::{RowVerdict, ScenarioFacts};
 use crate::timeline::Timeline;
-use groundhog_sim::internal::metrics::MessageLog;
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Plan;
-use groundhog_sim::units::MessageId;
+use groundhog_core::metrics::record::MessageLog;
+use groundhog_core::outcome::Outcome;
+use groundhog_core::plan::Plan;
+use groundhog_core::units::MessageId;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //!
 //! Each node has a column with a vertical lifeline, and time runs downwards, one [`Step`] per row.
 
-use groundhog_sim::units::{NodeId, SimTime};
+use groundhog_core::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
 
 /// A marker on a node's lifeline.

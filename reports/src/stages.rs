@@ -2,8 +2,9 @@
 
 use crate::format::duration;
 use crate::unit::Unit;
-use groundhog_sim::internal::metrics::{Measurements, Stage, StageTimes, Throughput, TimeSpent};
-use groundhog_sim::internal::plan::Resource;
+use groundhog_core::metrics::measurements::{Measurements, Throughput};
+use groundhog_core::metrics::stages::{Stage, StageTimes, TimeSpent};
+use groundhog_core::plan::resource::Resource;
 use std::cmp::Reverse;
 
 /// A stage is named if it took more than the longest one, divided by this.

@@ -3,7 +3,7 @@
 //! Up to 0.1.14, a row `traffic` could stand for all classes. If stored results have only one class, that row gets its
 //! name. Otherwise it cannot be split, and a comparison uses the latencies of the whole run, which have classes.
 
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_core::metrics::STEADY_LATENCY;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeSet;
 

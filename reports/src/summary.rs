@@ -9,10 +9,10 @@ use crate::requirement::RequirementResult;
 use crate::scenario_facts::{PointRate, ScenarioFacts};
 use crate::totals::Totals;
 use crate::untested;
-use groundhog_sim::internal::plan::swarm::{Levels, PerKind};
-use groundhog_sim::internal::untested::Untested;
-use groundhog_sim::outcome::Violation;
-use groundhog_sim::plan::Adjustment;
+use groundhog_core::outcome::Violation;
+use groundhog_core::plan::Adjustment;
+use groundhog_core::plan::swarm::{Levels, PerKind};
+use groundhog_core::untested::Untested;
 use serde::Serialize;
 
 /// The format version of the JSON summary.

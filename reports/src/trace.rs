@@ -10,13 +10,14 @@
 
 use crate::format::count;
 use crate::plot::to_f64;
-use groundhog_engine::internal::host::observe::CommitEvent;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::metrics::{FailureKind, MessageLog};
-use groundhog_sim::ledger::event::Event;
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{NodeId, SimTime};
+use groundhog_core::ledger::event::Event;
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::metrics::record::MessageLog;
+use groundhog_core::outcome::Outcome;
+use groundhog_core::outcome::account::FailureKind;
+use groundhog_core::plan::Plan;
+use groundhog_core::units::{NodeId, SimTime};
+use groundhog_engine::host::observe::commit::CommitEvent;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Arguments, Write};

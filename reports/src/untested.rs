@@ -5,7 +5,7 @@ use crate::failure::Exit;
 use crate::report::Report;
 use crate::sections::Section;
 use crate::totals::{Totals, tested};
-use groundhog_sim::internal::untested::{Caller, Tested, Untested};
+use groundhog_core::untested::{Caller, Tested, Untested};
 
 /// The attacks and faults that no seed of a scenario tried.
 pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {

@@ -76,7 +76,7 @@ mod words;
 pub use process::registration::Own;
 pub use sim_test::{SimTest, SimTestError};
 
-use groundhog_sim::internal::external::{allowed_write_warning, explain_aliases, outside_server_warning};
+use groundhog_exec::{allowed_write_warning, explain_aliases, outside_server_warning};
 use process::registration::REGISTERED;
 use std::process::ExitCode;
 
@@ -98,11 +98,11 @@ pub fn main_with(own: Own) -> ExitCode {
 /// program (`-- COMMAND`) takes precedence over `own`.
 fn start(own: Option<Own>) -> ExitCode {
     if let Some(own) = cli::exec::registration().or(own) {
-        groundhog_sim::internal::protections::bring(own.protections.clone());
+        groundhog_core::protections::bring(own.protections.clone());
         REGISTERED.set(own).expect("main_with is called only once");
     }
     let code = cli::main();
-    groundhog_sim::internal::external::shut_down();
+    groundhog_exec::shut_down();
     for note in explain_aliases() {
         process::print::text::err(format_args!("note: {note}\n"));
     }

@@ -65,44 +65,9 @@
 //! `streams`, `guard`, `registry` and `receipts` enable the built-in [`protections`] and are on by default. Your own
 //! protection needs none of them. `external` supports programs that run in a separate process.
 
-// The protections share helpers, of which a build without some of them uses only a part. The build with all of them
-// finds what is dead.
-#![cfg_attr(
-    not(all(
-        feature = "streams",
-        feature = "guard",
-        feature = "registry",
-        feature = "receipts",
-        feature = "external"
-    )),
-    allow(dead_code, unused_imports, unfulfilled_lint_expectations)
-)]
-
-mod accounts;
-pub mod cases;
-mod executor;
-mod explore;
-#[cfg(feature = "external")]
-mod external;
-pub mod figures;
-#[doc(hidden)]
-pub mod internal;
-pub mod invariants;
-mod latency;
-pub mod ledger;
-pub mod metrics;
-pub mod outcome;
-pub mod plan;
-pub mod program;
-pub mod protection;
 pub mod protections;
-#[expect(missing_docs, reason = "it is internal")]
-mod quantity;
-mod random;
-pub mod run;
-mod secrets;
-mod sorted;
-pub mod units;
-mod untested;
-mod words;
-mod world;
+
+#[doc(inline)]
+pub use groundhog_core::{
+    cases, figures, invariants, ledger, metrics, outcome, plan, program, protection, run, section, units,
+};

@@ -9,8 +9,8 @@ mod support;
 #[path = "all/support/resident.rs"]
 mod resident;
 
+use groundhog_core::plan::fault::Death;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::Death;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{FaultId, NodeId};

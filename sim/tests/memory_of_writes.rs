@@ -1,8 +1,8 @@
 //! A write costs memory in proportion to its own size. This is its own binary because it measures the whole
 //! process.
 
+use groundhog_core::world::disk::{Disk, DiskConfig};
 use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
-use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
 
 #[path = "all/support/resident.rs"]

@@ -6,8 +6,8 @@
 #[path = "all/support/mod.rs"]
 mod support;
 
+use groundhog_core::plan::fault::Death;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::Death;
 use groundhog_sim::units::{FaultId, NodeId};
 use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering};

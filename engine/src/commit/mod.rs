@@ -123,7 +123,7 @@ pub enum CommitError {
 
 /// What one transition stages while it holds the lock.
 #[derive(Debug)]
-pub struct Staging<'a, S: State> {
+pub(crate) struct Staging<'a, S: State> {
     transition: TransitionNumber,
     batch: BatchNumber,
     /// The records that it changed.
@@ -251,7 +251,7 @@ impl<S: State> Drop for ShutdownGuard<S> {
 
 /// An engine's tables behind a lock, and the single writer that makes them durable. Cheap to clone. When the
 /// last clone is dropped, the writer writes what is pending and closes the store.
-pub struct GroupCommit<S: State>(Arc<ShutdownGuard<S>>);
+pub(crate) struct GroupCommit<S: State>(Arc<ShutdownGuard<S>>);
 
 impl<S: State> Clone for GroupCommit<S> {
     fn clone(&self) -> Self {

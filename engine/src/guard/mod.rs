@@ -4,23 +4,29 @@
 //! accepted from each peer before the message is acted on. After a restart it refuses numbers up to that
 //! mark.
 
-pub(crate) mod bugs;
+#[doc(hidden)]
+pub mod bugs;
 pub mod conduct;
 mod counters;
 mod engine;
 pub mod envelope;
 mod error;
-pub(crate) mod events;
-pub(crate) mod inspect;
+#[doc(hidden)]
+pub mod events;
+#[doc(hidden)]
+pub mod inspect;
 mod lease;
 pub mod limits;
 mod peer;
 mod peers;
-pub(crate) mod recent;
-pub(crate) mod record;
+#[doc(hidden)]
+pub mod recent;
+#[doc(hidden)]
+pub mod record;
 pub mod regime;
 mod restore;
-pub(crate) mod snapshot;
+#[doc(hidden)]
+pub mod snapshot;
 mod storage;
 mod table;
 pub mod window;

@@ -41,7 +41,7 @@ pub fn spelled_key(did: &str) -> Arc<str> {
 }
 
 /// Parses the DID in a peer's storage key, in upper or lower case. Returns `None` for any other key.
-pub fn filed_for(storage_key: &str) -> Option<Did> {
+pub(crate) fn filed_for(storage_key: &str) -> Option<Did> {
     Did::parse(storage_key.strip_prefix(PEER_PREFIX)?)
 }
 

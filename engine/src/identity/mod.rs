@@ -2,10 +2,12 @@
 
 pub mod delegation;
 #[cfg(feature = "signature-memo")]
-pub(crate) mod memo;
+#[doc(hidden)]
+pub mod memo;
 pub mod signing;
 #[cfg(feature = "signature-memo")]
-pub(crate) mod tally;
+#[doc(hidden)]
+pub mod tally;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

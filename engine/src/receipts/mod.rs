@@ -5,7 +5,8 @@
 //! to [`Receipts::receive`].
 
 mod backlog;
-pub(crate) mod bugs;
+#[doc(hidden)]
+pub mod bugs;
 mod config;
 pub(crate) mod deferred;
 mod device;
@@ -13,14 +14,17 @@ mod engine;
 #[cfg(test)]
 mod engine_tests;
 mod error;
-pub(crate) mod events;
+#[doc(hidden)]
+pub mod events;
 pub mod frame;
 pub mod introduction;
 pub(crate) mod rate_limit;
 pub(crate) mod seen;
 mod sending;
-pub(crate) mod snapshot;
-pub(crate) mod waits;
+#[doc(hidden)]
+pub mod snapshot;
+#[doc(hidden)]
+pub mod waits;
 
 pub use config::ReceiptsConfig;
 #[doc(inline)]

@@ -4,16 +4,20 @@
 //! authentication, and then atomically lifetime again, watermark, duplicate, capacity and certificate. A refusal
 //! changes nothing. A restart empties the registry.
 
-pub(crate) mod bugs;
+#[doc(hidden)]
+pub mod bugs;
 mod certificates;
 mod config;
 mod counters;
 mod engine;
 mod error;
-pub(crate) mod events;
-pub(crate) mod memory;
+#[doc(hidden)]
+pub mod events;
+#[doc(hidden)]
+pub mod memory;
 mod message;
-pub(crate) mod reservations;
+#[doc(hidden)]
+pub mod reservations;
 #[cfg(test)]
 mod tests;
 

@@ -204,14 +204,14 @@ impl Reservations {
     }
 
     /// Advances the signer's newest certificate number. Only an injected bug calls this without `insert`.
-    pub fn record_certificate(&mut self, message: &Message, certificate: Option<Certificate>) {
+    pub(crate) fn record_certificate(&mut self, message: &Message, certificate: Option<Certificate>) {
         if let Some(certificate) = certificate {
             self.certificates.record(certificate, message.expires_at_s, self.config.capacity());
         }
     }
 
     /// Records the end of a handler. The caller sets `is_freed` to release the id after a rejection.
-    pub fn end_handler(&mut self, message: &Message, is_freed: bool) {
+    pub(crate) fn end_handler(&mut self, message: &Message, is_freed: bool) {
         let expiry_entry = (message.expires_at_s, message.id);
         if is_freed {
             self.unexpired.remove(&expiry_entry);

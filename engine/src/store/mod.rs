@@ -16,23 +16,29 @@
 mod backend;
 mod bounded;
 mod budget;
-pub(crate) mod bugs;
+#[doc(hidden)]
+pub mod bugs;
 mod claim;
 pub(crate) mod directory;
 pub(crate) mod error;
-pub(crate) mod frame;
-pub(crate) mod inspect;
-pub(crate) mod journal;
+#[doc(hidden)]
+pub mod frame;
+#[doc(hidden)]
+pub mod inspect;
+#[doc(hidden)]
+pub mod journal;
 mod leftovers;
 mod markers;
-pub(crate) mod name;
+#[doc(hidden)]
+pub mod name;
 mod note;
 mod open;
 mod repair;
 mod space;
 #[cfg(test)]
 mod tests;
-pub(crate) mod watermark;
+#[doc(hidden)]
+pub mod watermark;
 mod write;
 
 pub(crate) use backend::Backend;

@@ -118,7 +118,7 @@ pub fn marker_path(root: &DiskPath, name: RecordName) -> DiskPath {
 
 /// The temporary file that is renamed over an existing marker. The rename makes the next directory flush
 /// cover the marker, even if its old entry was never flushed.
-pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
+pub(crate) fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
     with_hex_name(name, ".p.tmp", |text| root.join(text))
 }
 
@@ -139,7 +139,7 @@ pub(super) fn note_budget(file_name: &str) -> Option<u64> {
 
 /// The temporary file for a record in `batch`. Each batch has its own, so that a write that outlives its
 /// batch cannot corrupt the file of a later one.
-pub fn temporary_path(root: &DiskPath, name: RecordName, batch: BatchNumber) -> DiskPath {
+pub(crate) fn temporary_path(root: &DiskPath, name: RecordName, batch: BatchNumber) -> DiskPath {
     with_hex_name(name, &format!(".{}.tmp", batch.0), |text| root.join(text))
 }
 

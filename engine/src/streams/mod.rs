@@ -3,18 +3,21 @@
 //!
 //! Open [`Streams`] and pass it to [`node::Node`]. See `docs/streams.md` and `docs/embedding.md`.
 
-pub(crate) mod bugs;
+#[doc(hidden)]
+pub mod bugs;
 pub mod chunks;
 mod config;
 pub mod custody;
 mod engine;
 mod error;
-pub(crate) mod events;
+#[doc(hidden)]
+pub mod events;
 pub mod evidence;
 #[cfg(test)]
 mod fixtures;
 pub mod inbox;
-pub(crate) mod inspect;
+#[doc(hidden)]
+pub mod inspect;
 pub mod key;
 pub mod lanes;
 pub mod link_local;
@@ -22,10 +25,12 @@ pub mod message;
 pub mod node;
 pub mod payload;
 pub mod quota;
-pub(crate) mod record;
+#[doc(hidden)]
+pub mod record;
 pub mod references;
 pub mod slots;
-pub(crate) mod tables;
+#[doc(hidden)]
+pub mod tables;
 pub mod transaction;
 pub mod verify;
 mod waits;

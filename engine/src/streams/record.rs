@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 /// The prefix of every storage key. Each record is stored with its key, so a longer prefix makes a full store
 /// larger, and that must still fit the store's budget.
-pub const STORAGE_KEY_PREFIX: &str = "groundhog:transaction-replay:streams";
+pub(crate) const STORAGE_KEY_PREFIX: &str = "groundhog:transaction-replay:streams";
 
 /// The storage key under which earlier builds kept one snapshot of all streams. Such a snapshot is not
 /// converted.
@@ -36,22 +36,22 @@ pub const KEY_MAX_BYTES: usize = 92;
 
 /// The maximum length of an encoded window, in bytes: the highest sequence (10), and 32 optional digests (33
 /// each).
-pub const WINDOW_MAX_BYTES: usize = 1_066;
+pub(crate) const WINDOW_MAX_BYTES: usize = 1_066;
 
 /// The maximum length of an encoded custody entry, in bytes: a sequence (10), a digest (32) and a time (19,
 /// as a 128-bit varint).
-pub const CUSTODY_ENTRY_MAX_BYTES: usize = 61;
+pub(crate) const CUSTODY_ENTRY_MAX_BYTES: usize = 61;
 
 /// The maximum length of an encoded charge, in bytes: the introducer's tag (1), its slot index (3), and
 /// the spent time and the issue time (10 each).
-pub const CHARGE_MAX_BYTES: usize = 24;
+pub(crate) const CHARGE_MAX_BYTES: usize = 24;
 
 /// The maximum length of a sender record, in bytes: the tag, the key and a 64-bit varint.
-pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
+pub(crate) const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
 /// The maximum length of a receiver record in bytes. For sizing the store, it also allows two bytes for a
 /// length prefix, which `encode_receiver` does not write.
-pub const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
+pub(crate) const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
     + 1 // tag
     + KEY_MAX_BYTES
     + WINDOW_MAX_BYTES

@@ -2,7 +2,7 @@
 
 use super::Measured;
 use crate::steady_row::{only_row, renamed};
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_core::metrics::STEADY_LATENCY;
 
 /// Gives the only row of `steady-latency` of a run in `before` the name of the only row in `after`.
 pub fn align_steady_rows(before: &mut [Measured], after: &[Measured]) {

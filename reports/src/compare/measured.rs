@@ -9,7 +9,7 @@ use crate::input::{FileKind, has_extension, locate, read_text};
 use crate::steady_row;
 use crate::summary::FORMAT;
 use crate::totals::Totals;
-use groundhog_sim::figures::Shape;
+use groundhog_core::figures::Shape;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;

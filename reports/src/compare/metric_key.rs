@@ -4,12 +4,13 @@
 //! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
 use crate::totals::ATTACKERS;
-use groundhog_sim::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
-use groundhog_sim::internal::latency::LADDER;
-use groundhog_sim::internal::metrics::{
-    BYTES, CRYPTOGRAPHY, DISK_OPERATIONS, EFFECT_PREFIX, OTHER_CAUSES, RECOVERY, stored,
-};
-use groundhog_sim::metrics::{REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT};
+use groundhog_core::cases::{CHECKED, SKIP_REASONS, SKIPPED, UNSERVED};
+use groundhog_core::latency::LADDER;
+use groundhog_core::ledger::totals::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
+use groundhog_core::metrics::capacity::RECOVERY;
+use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
+use groundhog_core::metrics::stored;
+use groundhog_core::metrics::{REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(crate) const UNCORRECTED: &str = "uncorrected";

@@ -3,9 +3,9 @@
 //! A comparison has two sides, `before` and `after`, and each is a list of [`Measured`] scenarios.
 //! [`compare`] pairs the scenarios by name, and collects the thresholds that `after` exceeds in any of them.
 
-pub(crate) mod align;
+pub mod align;
 mod brief;
-mod measured;
+pub mod measured;
 mod metric_key;
 mod noise;
 mod outdated;
@@ -13,10 +13,10 @@ mod render;
 mod rescued;
 mod scenario;
 mod settings;
-pub(crate) mod side;
+pub mod side;
 mod stored_keys;
 mod summary_format_1;
-pub(crate) mod thresholds;
+pub mod thresholds;
 mod trend;
 
 pub(crate) use measured::fields_of;

@@ -6,7 +6,7 @@ use super::thresholds::{COSTS, READY, applicable_thresholds};
 use crate::compare::Measured;
 use crate::failure::{Exit, Failure};
 use crate::format::first_of;
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_core::metrics::STEADY_LATENCY;
 
 /// A percentile needs a number of samples, which a class can gain by chance. It takes a changed load to multiply them.
 const MIN_GROWTH: u64 = 2;

@@ -4,7 +4,7 @@
 //! side they were infinitely late. Both sides are therefore compared at the same rank among the offered messages.
 
 use super::Measured;
-use groundhog_sim::internal::latency::{LADDER, MAXIMUM, nearest_rank};
+use groundhog_core::latency::{LADDER, MAXIMUM, nearest_rank};
 
 pub(super) const APPROXIMATE_NOTE: &str =
     "the second side delivered more and has no readable histograms, so the rise is an estimate";

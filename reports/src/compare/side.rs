@@ -4,7 +4,7 @@ use super::measured::{CompareError, Measured};
 use crate::format::file_stem;
 use crate::histograms::read_interval_log;
 use crate::input::{FileKind, locate};
-use groundhog_sim::metrics::STEADY_LATENCY;
+use groundhog_core::metrics::STEADY_LATENCY;
 use hdrhistogram::Histogram;
 use std::path::{Path, PathBuf};
 

@@ -10,14 +10,16 @@ use super::metric_key::{
 };
 use super::thresholds::{READY, UNDELIVERED};
 use crate::compare::{COSTS, Cost, Measured, fields_of};
-use groundhog_sim::internal::metrics::stored::{
-    LOWER_BOUNDS, OLDER_FIGURES, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, WARMUP,
-};
-use groundhog_sim::internal::metrics::{
-    EFFECT_PREFIX, Estimate, OTHER_CAUSES, Period, RECOVERY, Throughput, TimeRange, TimeSpent,
-};
-use groundhog_sim::internal::outcome::flatten;
-use groundhog_sim::metrics::THROUGHPUT;
+use groundhog_core::metrics::THROUGHPUT;
+use groundhog_core::metrics::capacity::RECOVERY;
+use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
+use groundhog_core::metrics::estimate::{Estimate, TimeRange};
+use groundhog_core::metrics::measurements::Throughput;
+use groundhog_core::metrics::stages::TimeSpent;
+use groundhog_core::metrics::stored::account::{OLDER_FIGURES, WARMUP};
+use groundhog_core::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_core::outcome::account::Period;
+use groundhog_core::outcome::values::flatten;
 use hdrhistogram::Histogram;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

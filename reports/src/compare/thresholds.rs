@@ -13,8 +13,8 @@ use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
 use crate::format::{duration, measurement, percentage};
 use crate::plot::to_f64;
-use groundhog_sim::internal::latency::LADDER;
-use groundhog_sim::internal::metrics::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
+use groundhog_core::latency::LADDER;
+use groundhog_core::ledger::totals::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
 use std::collections::BTreeMap;
 
 /// The permitted rise of each percentile. Higher percentiles rest on fewer samples, so an unrelated change

@@ -3,7 +3,7 @@
 use crate::history::names::{BASELINE_P50, BASELINE_P99, BASELINE_THROUGHPUT, FIXED_SEEDS};
 use crate::history::recorded_metrics;
 use crate::totals::Totals;
-use groundhog_sim::internal::latency::{LADDER, percentile};
+use groundhog_core::latency::{LADDER, percentile};
 use std::collections::BTreeMap;
 
 impl Totals {

@@ -3,8 +3,11 @@
 use super::label;
 use crate::format::count;
 use crate::overview::format_period;
-use groundhog_sim::internal::metrics::{Counts, Delays, KindEffect, LOCKOUT, Removal};
-use groundhog_sim::metrics::CUSTODY_STALL;
+use groundhog_core::metrics::CUSTODY_STALL;
+use groundhog_core::metrics::effects::delays::Delays;
+use groundhog_core::metrics::effects::experiment::Removal;
+use groundhog_core::metrics::effects::recoveries::LOCKOUT;
+use groundhog_core::metrics::measurements::{Counts, KindEffect};
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
 pub(super) fn disagreement(measured: &KindEffect<'_>) -> Option<String> {

@@ -9,13 +9,15 @@ use crate::format::{count, counted};
 use crate::overview::{counts_by_frequency, format_period};
 use crate::sections::{Section, cases};
 use crate::totals::Totals;
-use groundhog_sim::cases::UNSERVED;
-use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::metrics::{
-    Estimate, FULL_DISK, FaultEffect, Floods, KindEffect, LOCKOUT, Measurements, OTHER_CAUSES, TimeRange,
-};
-pub(crate) use groundhog_sim::internal::words::fault_name as label;
-use groundhog_sim::metrics::{CUSTODY_STALL, FLOOD, OVER_BUDGET};
+use groundhog_core::cases::UNSERVED;
+use groundhog_core::figures::LimitUse;
+use groundhog_core::ledger::causes::FULL_DISK;
+use groundhog_core::metrics::effects::recoveries::LOCKOUT;
+use groundhog_core::metrics::effects::summary::{FaultEffect, OTHER_CAUSES};
+use groundhog_core::metrics::estimate::{Estimate, TimeRange};
+use groundhog_core::metrics::measurements::{Floods, KindEffect, Measurements};
+use groundhog_core::metrics::{CUSTODY_STALL, FLOOD, OVER_BUDGET};
+pub(crate) use groundhog_core::words::fault_name as label;
 use std::cmp::Reverse;
 
 /// The name of a count in the metric, and its value.

@@ -3,8 +3,8 @@
 //! A folder holds the latest results. Older ones are moved to its subfolder `earlier/` and never deleted.
 //! A folder with files that Groundhog did not write is rejected.
 
-pub(crate) mod archive;
-pub(crate) mod atomic_write;
+pub mod archive;
+pub mod atomic_write;
 mod manifest;
 #[cfg(test)]
 mod tests;
@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 const MARKER: &str = ".groundhog";
 
 /// The subfolder for archived results.
-pub const EARLIER: &str = "earlier";
+pub(crate) const EARLIER: &str = "earlier";
 
 /// The file name of a run's plan in its output folder.
 pub const PLAN: &str = "plan.json";

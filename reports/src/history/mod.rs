@@ -11,8 +11,8 @@ use crate::failure::{Exit, Failure};
 use crate::history::names::latency_key;
 use crate::scenario_facts::ScenarioFacts;
 use crate::totals::Totals;
-use groundhog_sim::figures::{LimitUse, Shape};
-use groundhog_sim::internal::latency::{LADDER, Latency, percentile};
+use groundhog_core::figures::{LimitUse, Shape};
+use groundhog_core::latency::{LADDER, Latency, percentile};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@
 use crate::format::{count, duration, measurement};
 use crate::history::{RecordedFailure, ScenarioResults};
 use crate::unit::Unit;
-use groundhog_sim::internal::latency::LADDER;
+use groundhog_core::latency::LADDER;
 
 /// Separates a failure's name from each injected bug that was enabled.
 const BUG_SEPARATOR: &str = " with ";

@@ -2,7 +2,7 @@
 //!
 //! The format is detected from the content, not from the file name.
 
-mod decode;
+pub mod decode;
 mod gzip;
 mod limits;
 #[cfg(test)]

@@ -12,9 +12,9 @@ use crate::scenario_facts::ScenarioFacts;
 use crate::sections::{Section, run_coverage_table, scenario_coverage_table, span_table, swarm_table};
 use crate::terminal::{describe_messages, describe_size};
 use crate::totals::{InvariantViolations, Totals};
-use groundhog_sim::invariants::MOST_VIOLATIONS_PER_INVARIANT;
-use groundhog_sim::outcome::{Outcome, Violation};
-use groundhog_sim::plan::Crypto;
+use groundhog_core::invariants::MOST_VIOLATIONS_PER_INVARIANT;
+use groundhog_core::outcome::{Outcome, Violation};
+use groundhog_core::plan::Crypto;
 use maud::{Html, html};
 use std::collections::BTreeSet;
 
@@ -90,7 +90,7 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Html {
         @for id in &totals.bugs {
             p.note {
                 "Injected bug: " code { (id) } ". "
-                @if let Some(bug) = groundhog_sim::internal::protections::bug(id) { (bug.summary) }
+                @if let Some(bug) = groundhog_core::protections::bug(id) { (bug.summary) }
             }
         }
         (facts(&entries))

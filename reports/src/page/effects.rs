@@ -6,8 +6,8 @@ use crate::format::duration;
 use crate::overview::capitalised;
 use crate::report::Run;
 use crate::totals::Totals;
-use groundhog_sim::figures::Span;
-use groundhog_sim::units::SimTime;
+use groundhog_core::figures::Span;
+use groundhog_core::units::SimTime;
 use maud::{Html, html};
 
 /// `run` is set in the report of a single run, which also says when each kind struck.

@@ -8,9 +8,9 @@ use crate::scenario_facts::ScenarioFacts;
 use crate::sections::style::Tone;
 use crate::stages::best_relief;
 use crate::totals::Totals;
-use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::latency::{LADDER, Percentile, percentile};
-use groundhog_sim::internal::metrics::UTILISATION;
+use groundhog_core::figures::LimitUse;
+use groundhog_core::latency::{LADDER, Percentile, percentile};
+use groundhog_core::metrics::capacity::UTILISATION;
 use maud::{Html, html};
 
 /// One number, with its name above it and a remark below.

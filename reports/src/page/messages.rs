@@ -5,7 +5,7 @@ use crate::format::count;
 use crate::messages::{fault_kind, latency_ns, outcome};
 use crate::overview::format_period;
 use crate::report::FollowCommand;
-use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
+use groundhog_core::metrics::record::{MessageLog, MessageRecord};
 use maud::{Html, html};
 
 const MAX_SLOWEST: usize = 5;

@@ -9,11 +9,11 @@ use crate::report::Run;
 use crate::sections::hubs::HUBS;
 use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
-use groundhog_sim::figures::{ByName, Shape};
-use groundhog_sim::internal::latency::Latency;
-use groundhog_sim::internal::metrics::TimeSpent;
-use groundhog_sim::metrics::STEADY_LATENCY;
-use groundhog_sim::units::SimTime;
+use groundhog_core::figures::{ByName, Shape};
+use groundhog_core::latency::Latency;
+use groundhog_core::metrics::STEADY_LATENCY;
+use groundhog_core::metrics::stages::TimeSpent;
+use groundhog_core::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Html, html};
 

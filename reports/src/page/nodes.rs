@@ -5,8 +5,8 @@ use crate::format::count;
 use crate::messages::latency_ns;
 use crate::overview::format_period;
 use crate::sections::style::StyledCell;
-use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
-use groundhog_sim::units::NodeId;
+use groundhog_core::metrics::record::{MessageLog, MessageRecord};
+use groundhog_core::units::NodeId;
 use maud::{Html, html};
 use std::collections::BTreeMap;
 

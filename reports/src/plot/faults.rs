@@ -8,8 +8,8 @@ use crate::effects::{Effect, label};
 use crate::format::counted;
 use crate::overview::capitalised;
 use crate::sections::describe_span;
-use groundhog_sim::figures::Span;
-use groundhog_sim::outcome::Outcome;
+use groundhog_core::figures::Span;
+use groundhog_core::outcome::Outcome;
 
 /// The legend names the shaded kinds of fault if there are at most this many.
 const MAX_NAMED_KINDS: usize = 2;

@@ -8,7 +8,7 @@ use super::thresholds::Thresholds;
 use super::{Axis, Colour, Line, Plot, Tick};
 use crate::format::round_duration;
 use crate::requirement::{Charted, RequirementResult};
-use groundhog_sim::internal::latency::{LADDER, SAMPLES_ABOVE};
+use groundhog_core::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
 
 /// The number of points of a line for each halving of the distance to 100 %, such as from p50 to p75. It is

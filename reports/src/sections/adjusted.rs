@@ -3,7 +3,7 @@
 use super::Section;
 use crate::format::{count, counted, first_of};
 use crate::totals::Totals;
-use groundhog_sim::plan::Adjustment;
+use groundhog_core::plan::Adjustment;
 use indexmap::IndexMap;
 
 /// A long script can have thousands of adjustments. The reports in HTML and JSON have all of them.

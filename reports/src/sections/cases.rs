@@ -3,9 +3,9 @@
 use crate::format::{count, counted};
 use crate::sections::Section;
 use crate::totals::Totals;
-use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
-use groundhog_sim::figures::Cell;
-use groundhog_sim::internal::metrics::Measurements;
+use groundhog_core::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
+use groundhog_core::figures::Cell;
+use groundhog_core::metrics::measurements::Measurements;
 
 /// The most nodes that are named for one reason.
 const MAX_NAMED_NODES: usize = 8;

@@ -5,7 +5,7 @@ use super::style::{StyledCell, Tone};
 use crate::format::{count, counted};
 use crate::scenario_facts::{CoverageStatus, PointRate, ScenarioFacts};
 use crate::totals::Totals;
-use groundhog_sim::internal::plan::swarm::Level;
+use groundhog_core::plan::swarm::Level;
 use std::collections::BTreeMap;
 
 /// A table of the number of seeds in which each fault kind had each swarm level.

@@ -4,7 +4,8 @@ use super::Section;
 use super::style::StyledCell;
 use crate::format::count;
 use crate::overview::per_second;
-use groundhog_sim::internal::metrics::{End, Measurements};
+use groundhog_core::metrics::by_node::End;
+use groundhog_core::metrics::measurements::Measurements;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

@@ -8,13 +8,15 @@ use super::{Section, cases, span_table};
 use crate::format::{count, duration};
 use crate::overview;
 use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals};
-use groundhog_sim::figures::{ByName, Cell, CellValue, LimitUse, Shape};
-use groundhog_sim::internal::latency::{LADDER, Latency, percentile};
-use groundhog_sim::internal::metrics::{
-    EFFECT_PREFIX, LOCKOUT, Measurements, OTHER_CAUSES, RECOVERY, stored,
-};
-use groundhog_sim::internal::program::Survey;
-use groundhog_sim::metrics::FOOTPRINT;
+use groundhog_core::figures::{ByName, Cell, CellValue, LimitUse, Shape};
+use groundhog_core::latency::{LADDER, Latency, percentile};
+use groundhog_core::metrics::FOOTPRINT;
+use groundhog_core::metrics::capacity::RECOVERY;
+use groundhog_core::metrics::effects::recoveries::LOCKOUT;
+use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
+use groundhog_core::metrics::measurements::Measurements;
+use groundhog_core::metrics::stored;
+use groundhog_core::program::survey::Survey;
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -220,7 +222,7 @@ fn power_of_two_rows(sizes: &BTreeMap<u32, u64>) -> Vec<Vec<StyledCell>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_sim::figures::Figure;
+    use groundhog_core::figures::Figure;
 
     #[test]
     fn only_the_parts_of_a_whole_have_shares() {

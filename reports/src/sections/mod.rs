@@ -3,7 +3,7 @@
 //! A [`Section`] is one table. It holds formatted cells and no layout. The child modules build the sections,
 //! except for the table of spans of simulated time, which both metrics and faults use.
 
-pub(crate) mod adjusted;
+pub mod adjusted;
 pub(crate) mod cases;
 mod coverage;
 pub(crate) mod hubs;
@@ -14,8 +14,8 @@ pub(crate) use coverage::{run_coverage_table, scenario_coverage_table, swarm_tab
 pub(crate) use metrics::{counts_with_shares, latency_table, sections};
 
 use crate::format::duration;
-use groundhog_sim::figures::Span;
-use groundhog_sim::units::SimTime;
+use groundhog_core::figures::Span;
+use groundhog_core::units::SimTime;
 use style::StyledCell;
 
 /// A table of results. The first column holds names, and the others hold numbers.

@@ -4,7 +4,7 @@ use crate::format::count;
 use crate::sections::Section;
 use crate::sections::hubs::{HUBS, hub_table};
 use crate::totals::Totals;
-use groundhog_sim::figures::{Cell, Shape};
+use groundhog_core::figures::{Cell, Shape};
 use std::collections::BTreeSet;
 
 /// A longer table is abridged.

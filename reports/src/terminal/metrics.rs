@@ -9,8 +9,8 @@ use crate::overview;
 use crate::sections::adjusted::adjustment_lines;
 use crate::sections::{Section, cases, sections};
 use crate::totals::{CUSTODY_STALLS, Totals};
-use groundhog_sim::metrics::{CUSTODY_STALL, STEADY_LATENCY};
-use groundhog_sim::plan::Crypto;
+use groundhog_core::metrics::{CUSTODY_STALL, STEADY_LATENCY};
+use groundhog_core::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

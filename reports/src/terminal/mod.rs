@@ -3,7 +3,7 @@
 
 mod abridged;
 mod metrics;
-pub(crate) mod nightly;
+pub mod nightly;
 mod writer;
 
 pub(crate) use metrics::{describe_messages, describe_size};

@@ -1,6 +1,6 @@
 //! Text wrapping and tables.
 
-pub(crate) mod table;
+pub mod table;
 
 pub use table::table;
 

@@ -4,10 +4,10 @@
 
 use super::rows::Role;
 use crate::sequence_diagram::{Mark, Place};
+use groundhog_core::ledger::event::text::Copy as CopyNumber;
+use groundhog_core::ledger::observer::{Line, Subject};
+use groundhog_core::units::{MessageId, NodeId};
 use groundhog_engine::RecordName;
-use groundhog_sim::internal::ledger::event::Copy as CopyNumber;
-use groundhog_sim::internal::ledger::observer::{Line, Subject};
-use groundhog_sim::units::{MessageId, NodeId};
 use std::collections::BTreeMap;
 
 /// The sequence number of each message, for the labels of its frames.

@@ -1,7 +1,7 @@
 //! Finds the rows in which the message of a violation is accepted more than once.
 
 use super::rows::Row;
-use groundhog_sim::units::MessageId;
+use groundhog_core::units::MessageId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Numbers the acceptances of each message in `focus` that one node accepted repeatedly. Nodes that share a

@@ -6,7 +6,7 @@
 
 use crate::format::counted;
 use crate::sequence_diagram::{Place, SequenceDiagram, Step};
-use groundhog_sim::units::SimTime;
+use groundhog_core::units::SimTime;
 
 /// A [`SequenceDiagram`] with its hidden events, which the HTML report can expand and filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Formats events and violations as lines of text.
 
 use crate::text::wrapped;
-use groundhog_sim::outcome::Violation;
+use groundhog_core::outcome::Violation;
 
 /// From this width up, continuation lines are aligned with the description.
 const MIN_ALIGNED_WIDTH: usize = 72;
@@ -60,7 +60,7 @@ pub fn event_line(head: &str, description: &str, width: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_sim::units::{NodeId, SimTime};
+    use groundhog_core::units::{NodeId, SimTime};
 
     #[test]
     fn a_line_fits_any_width_and_loses_no_word() {

@@ -10,11 +10,11 @@
 
 use super::listing::shorten_digests;
 use crate::format::first_of;
-use groundhog_sim::internal::ledger::alias::AliasKind;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::ledger::event::Event;
-use groundhog_sim::outcome::Violation;
-use groundhog_sim::units::{ActionId, MessageId, NodeId};
+use groundhog_core::ledger::alias::AliasKind;
+use groundhog_core::ledger::event::Event;
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::outcome::Violation;
+use groundhog_core::units::{ActionId, MessageId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MESSAGE_NOUN: &str = "message";

@@ -12,7 +12,7 @@ use super::ascii;
 use super::folded::{Entry, Fold, Part, TimeRange};
 use super::rows::{Role, Row};
 use crate::sequence_diagram::{Mark, Place};
-use groundhog_sim::units::{MessageId, NodeId};
+use groundhog_core::units::{MessageId, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -251,7 +251,7 @@ mod tests {
     use super::*;
     use crate::sequence_diagram::SequenceDiagram;
     use crate::timeline::Timeline;
-    use groundhog_sim::units::{ActionId, SimTime};
+    use groundhog_core::units::{ActionId, SimTime};
 
     const NODE: NodeId = NodeId(0);
 

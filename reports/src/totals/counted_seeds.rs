@@ -1,7 +1,7 @@
 //! The metrics that count the seeds with a certain result.
 
 use super::{FigureTotal, Totals};
-use groundhog_sim::figures::{Figure, Shape};
+use groundhog_core::figures::{Figure, Shape};
 
 /// The id of the metric that counts seeds without a delivered message.
 const NOTHING_DELIVERED: &str = "nothing-delivered";

@@ -3,10 +3,10 @@
 //! Counts are summed. If only one example can be kept, it comes from the lowest seed.
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
-use groundhog_sim::figures::{ByName, Shape, Span, add_row};
-use groundhog_sim::internal::metrics::stored;
-use groundhog_sim::metrics::SETTING;
-use groundhog_sim::plan::Crypto;
+use groundhog_core::figures::{ByName, Shape, Span, add_row};
+use groundhog_core::metrics::SETTING;
+use groundhog_core::metrics::stored;
+use groundhog_core::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

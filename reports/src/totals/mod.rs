@@ -9,13 +9,15 @@ mod setup;
 mod single_run;
 
 use crate::failure::Exit;
-use groundhog_sim::figures::{ByName, Figure, LimitUse, Shape};
-use groundhog_sim::internal::metrics::{FaultSize, Measurements, MessageAccount};
-use groundhog_sim::internal::plan::swarm::{Level, PerKind};
-use groundhog_sim::internal::program::Survey;
-use groundhog_sim::internal::untested::Tested;
-use groundhog_sim::outcome::{Cut, Violation};
-use groundhog_sim::plan::{Adjustment, Crypto};
+use groundhog_core::figures::{ByName, Figure, LimitUse, Shape};
+use groundhog_core::metrics::capacity::fault_size::FaultSize;
+use groundhog_core::metrics::measurements::Measurements;
+use groundhog_core::outcome::account::MessageAccount;
+use groundhog_core::outcome::{Cut, Violation};
+use groundhog_core::plan::swarm::{Level, PerKind};
+use groundhog_core::plan::{Adjustment, Crypto};
+use groundhog_core::program::survey::Survey;
+use groundhog_core::untested::Tested;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 

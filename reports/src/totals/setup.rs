@@ -2,12 +2,12 @@
 
 use super::Totals;
 use super::merge::add_counts;
-use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::metrics::MessageAccount;
-use groundhog_sim::internal::metrics::stored::OLDER_FIGURES;
-use groundhog_sim::plan::Adjustment;
-use groundhog_sim::protection::Protected;
-use groundhog_sim::protections;
+use groundhog_core::figures::Shape;
+use groundhog_core::metrics::stored::account::OLDER_FIGURES;
+use groundhog_core::outcome::account::MessageAccount;
+use groundhog_core::plan::Adjustment;
+use groundhog_core::protection::Protected;
+use groundhog_core::protections;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 

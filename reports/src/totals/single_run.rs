@@ -3,13 +3,14 @@
 use super::setup::Setup;
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
-use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::internal::metrics::unmet_entries;
-use groundhog_sim::internal::plan::swarm::Level;
-use groundhog_sim::internal::plan::{Fault, FaultKind, traffic};
-use groundhog_sim::metrics::TIMELINE;
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Adjustment, Plan};
+use groundhog_core::figures::{Figure, Shape};
+use groundhog_core::metrics::TIMELINE;
+use groundhog_core::metrics::effects::unmet_entries::unmet_entries;
+use groundhog_core::outcome::Outcome;
+use groundhog_core::plan::fault::{Fault, FaultKind};
+use groundhog_core::plan::swarm::Level;
+use groundhog_core::plan::traffic;
+use groundhog_core::plan::{Adjustment, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `Outcome::losses` for losses without a known cause.

@@ -4,10 +4,10 @@ use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
     with_run_report, write_final,
 };
-use groundhog_reports::internal::{Mark, Place, SequenceDiagram, Step};
+use groundhog_core::latency::Latency;
+use groundhog_reports::sequence_diagram::{Mark, Place, SequenceDiagram, Step};
 use groundhog_reports::{Exit, FORMAT, Failure, Part, Report, ReportError, Totals};
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::internal::latency::Latency;
 use groundhog_sim::metrics::THROUGHPUT;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;

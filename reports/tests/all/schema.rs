@@ -4,10 +4,10 @@ use crate::samples::{
     coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
     with_run_report,
 };
-use groundhog_reports::internal::requirement::{RequirementResult, Standing};
+use groundhog_core::plan::swarm::Level;
+use groundhog_reports::requirement::{RequirementResult, Standing};
 use groundhog_reports::{Exit, Failure, Part, Report, Totals, summary};
 use groundhog_sim::figures::{Figure, Shape};
-use groundhog_sim::internal::plan::swarm::Level;
 use groundhog_sim::outcome::{Cut, FaultSpan, Outcome};
 use groundhog_sim::units::{FaultId, SimTime};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Tests the HTML report and charts of a capacity search (`groundhog size`).
 
-use groundhog_reports::internal::Unit;
-use groundhog_reports::internal::sizing::{Metric, Search, SearchReport, Trial};
+use groundhog_reports::sizing::{Metric, Search, SearchReport, Trial};
+use groundhog_reports::unit::Unit;
 use std::collections::BTreeMap;
 use std::fs;
 

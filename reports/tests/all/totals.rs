@@ -139,7 +139,7 @@ fn totals_have_bounded_size() {
 
 #[test]
 fn the_seeds_at_each_swarm_level_are_counted() {
-    use groundhog_sim::internal::plan::swarm::Level;
+    use groundhog_core::plan::swarm::Level;
     let mut totals = Totals::new("s");
     for (seed, level) in
         [Level::Off, Level::Heavy, Level::Heavy, Level::Light, Level::Heavy].into_iter().enumerate()

@@ -6,9 +6,9 @@ use groundhog_engine::bugs::Bugs;
 use groundhog_engine::identity::delegation::{Delegation, Signer};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::internal::store::frame as record_file;
-use groundhog_engine::internal::store::name::FileName;
 use groundhog_engine::receipts::{self, frame::Frame as ReceiptsFrame};
+use groundhog_engine::store::frame as record_file;
+use groundhog_engine::store::name::FileName;
 use groundhog_engine::streams::chunks::{Chunk, Envelope};
 use groundhog_engine::streams::evidence::ForkEvidence;
 use groundhog_engine::streams::inbox::HeldMail;
@@ -149,18 +149,15 @@ fn fuzz_store_records() {
         // The values must not make any decoder panic.
         let accepted = [
             is_valid_file,
-            groundhog_engine::internal::streams::record::decode(&bytes).is_ok(),
-            groundhog_engine::internal::guard::record::decode(
+            groundhog_engine::streams::record::decode(&bytes).is_ok(),
+            groundhog_engine::guard::record::decode(
                 &bytes,
-                groundhog_engine::internal::guard::record::SEMANTICS,
+                groundhog_engine::guard::record::SEMANTICS,
                 Bugs::NONE,
             )
             .is_some(),
-            groundhog_engine::internal::guard::record::decode_own(
-                &bytes,
-                groundhog_engine::internal::guard::record::SEMANTICS,
-            )
-            .is_some(),
+            groundhog_engine::guard::record::decode_own(&bytes, groundhog_engine::guard::record::SEMANTICS)
+                .is_some(),
         ];
         accepted.contains(&true)
     });
@@ -171,17 +168,15 @@ fn fuzz_store_records() {
 fn fuzz_store_names() {
     let files = record_files();
     let mut keys = files.iter().filter_map(|file| record_file::prefix_key(file));
-    let key = keys
-        .find(|key| groundhog_engine::internal::streams::record::parse_storage_key(key).is_some())
-        .unwrap();
+    let key = keys.find(|key| groundhog_engine::streams::record::parse_storage_key(key).is_some()).unwrap();
     // This is the file name of a record. With the suffix `.p`, it names the marker of that record.
     let record_name = "ae515e0474d95205185eff6f197d2aa6175f591a";
     check_text(&[key, &Did([0xab; 20]).to_string(), record_name, &format!("{record_name}.p")], |text| {
-        let key = groundhog_engine::internal::streams::record::parse_storage_key(text);
+        let key = groundhog_engine::streams::record::parse_storage_key(text);
         if let Some((table, stream)) = &key {
             assert_eq!(
-                groundhog_engine::internal::streams::record::parse_storage_key(
-                    &groundhog_engine::internal::streams::record::storage_key(*table, stream)
+                groundhog_engine::streams::record::parse_storage_key(
+                    &groundhog_engine::streams::record::storage_key(*table, stream)
                 ),
                 key
             );

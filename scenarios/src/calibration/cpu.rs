@@ -3,9 +3,9 @@
 use super::measurement::{DiskMeasurement, SUSTAINED_FILES};
 use super::{MachineProfile, Result, percentile_of};
 use crate::runner::campaign::cores;
+use groundhog_core::plan::keys::MACHINES;
 use groundhog_engine::identity::NetworkId;
 use groundhog_engine::identity::signing::{Crypto, KeyPair, Purpose, Statement, sha256};
-use groundhog_sim::internal::plan::keys::MACHINES;
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! Finds the stalls in the times of consecutive operations.
 
 use super::percentile_of;
-use groundhog_sim::internal::plan::stalls::{MAX_STALLS, MIN_GAP_US};
+use groundhog_core::plan::stalls::{MAX_STALLS, MIN_GAP_US};
 
 /// An operation has stalled if it took this many times the median. The percentiles of a flush cover less.
 const STALL_FACTOR: u64 = 3;

@@ -1,9 +1,9 @@
 //! Captions for the events of the guard in a sequence diagram.
 
-use groundhog_engine::internal::guard::events::GuardEvent;
-use groundhog_reports::internal::Mark;
-use groundhog_reports::internal::timeline::Caption;
-use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_core::ledger::observer::Line;
+use groundhog_engine::guard::events::GuardEvent;
+use groundhog_reports::sequence_diagram::Mark;
+use groundhog_reports::timeline::Caption;
 
 /// The caption of an event that the engine reports.
 pub fn engine_caption(line: &Line<'_>, event: &GuardEvent) -> Caption {

@@ -4,8 +4,8 @@ mod guard;
 mod registry;
 mod streams;
 
-use groundhog_reports::internal::timeline::{Caption, SequenceNumbers};
-use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_core::ledger::observer::Line;
+use groundhog_reports::timeline::{Caption, SequenceNumbers};
 
 /// The caption of an event in a sequence diagram, or `None` to omit the event.
 pub fn caption(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {

@@ -1,10 +1,10 @@
 //! Captions for the events of the registry in a sequence diagram.
 
-use groundhog_engine::internal::registry::events::RegistryEvent;
-use groundhog_reports::internal::Mark;
-use groundhog_reports::internal::timeline::Caption;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::protections::registry::Observed;
+use groundhog_core::ledger::observer::Line;
+use groundhog_engine::registry::events::RegistryEvent;
+use groundhog_programs::registry::Observed;
+use groundhog_reports::sequence_diagram::Mark;
+use groundhog_reports::timeline::Caption;
 
 /// The caption of an event that the engine reports, or `None` to omit it from the diagram.
 pub fn engine_caption(line: &Line<'_>, event: &RegistryEvent) -> Option<Caption> {

@@ -1,12 +1,12 @@
 //! Captions for the events of streams in a sequence diagram.
 
-use groundhog_engine::internal::streams::events::{Decision, EngineEvent};
-use groundhog_reports::internal::Mark;
-use groundhog_reports::internal::timeline::{Caption, Message, SequenceNumbers, spaced};
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::protections::streams::event::transaction::{Answer, Transaction};
-use groundhog_sim::internal::protections::streams::event::{Event, Observed, Report};
+use groundhog_core::ledger::observer::Line;
+use groundhog_engine::streams::events::{Decision, EngineEvent};
+use groundhog_reports::sequence_diagram::Mark;
+use groundhog_reports::timeline::{Caption, Message, SequenceNumbers, spaced};
 use groundhog_sim::units::NodeId;
+use groundhog_streams::event::transaction::{Answer, Transaction};
+use groundhog_streams::event::{Event, Observed, Report};
 
 /// The copy number of an original message, as opposed to a duplicate or a replay.
 const ORIGINAL: u32 = 0;
@@ -102,7 +102,7 @@ mod tests {
     use crate::input::targets;
     use crate::runner::simulate::{RunSettings, gather_from};
     use crate::runner::timeline::diagram;
-    use groundhog_reports::internal::timeline::{Until, picture};
+    use groundhog_reports::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
     use groundhog_sim::run::RunError;
     use groundhog_sim::run::run_with_logs;

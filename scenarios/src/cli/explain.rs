@@ -12,11 +12,11 @@ use crate::process::print::text::{self, wrapped};
 use crate::process::registration::REGISTERED;
 use crate::results::exit::print_answer;
 use clap::Args;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::metrics::stored::{RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_core::plan::script;
 use groundhog_reports::Exit;
-use groundhog_reports::internal::table;
-use groundhog_sim::internal::metrics::EFFECT_PREFIX;
-use groundhog_sim::internal::metrics::stored::{RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
-use groundhog_sim::internal::plan::script;
+use groundhog_reports::text::table::table;
 use std::collections::BTreeMap;
 
 /// The column at which the text after a label starts.

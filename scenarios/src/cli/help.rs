@@ -2,7 +2,7 @@
 
 use crate::process::invocation;
 use clap::Command;
-use groundhog_reports::internal::labelled;
+use groundhog_reports::text::labelled;
 
 /// The column at which the descriptions start.
 const LABEL_WIDTH: usize = 19;

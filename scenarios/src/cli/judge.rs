@@ -10,7 +10,7 @@ use crate::judge::{Judge, Options, recording};
 use crate::process::print::text;
 use clap::{Args, ValueEnum};
 use groundhog_reports::Exit;
-use groundhog_reports::internal::input;
+use groundhog_reports::input;
 use std::fs::File;
 use std::io::{IsTerminal, Read, stdin};
 use std::path::{Path, PathBuf};

@@ -206,7 +206,7 @@ fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
     let mut entry = serde_json::json!({ "name": term.name, "about": term.about });
     if kind == Kind::Coverage
         && let Some(point) =
-            groundhog_sim::internal::protections::coverage().into_iter().find(|point| point.id == term.name)
+            groundhog_core::protections::coverage().into_iter().find(|point| point.id == term.name)
     {
         entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
         entry["due_in_1000_swarm_seeds"] =

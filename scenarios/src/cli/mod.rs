@@ -56,9 +56,8 @@ Try this first:
 /// Help is wrapped to this many columns even in a wider terminal.
 const MAX_HELP_WIDTH: usize = 100;
 
-static VERSION: LazyLock<String> = LazyLock::new(|| {
-    format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::internal::executor::NAME)
-});
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_core::executor::NAME));
 
 /// Deterministic simulation and chaos testing for replay protection.
 #[derive(Parser)]

@@ -6,7 +6,7 @@
 
 use clap::builder::ValueParser;
 use clap::{Arg, Command};
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::quantity::Unit;
 use std::any::TypeId;
 use std::error::Error;
 use std::num::ParseIntError;

@@ -2,8 +2,8 @@
 
 use crate::input::scenario_file::Setting;
 use crate::words::spelling::nearest;
+use groundhog_core::world::nondeterminism::Nondeterminism;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::internal::run::Nondeterminism;
 
 /// An error message for an unknown `name`, which suggests the nearest of `names`. `kind` is the noun for what
 /// was expected, such as `bug`.
@@ -25,7 +25,7 @@ pub fn unknown_name_error_in<'n>(
 
 /// Parses the id of an invariant.
 pub fn parse_invariant(id: &str) -> Result<String, String> {
-    let ids = || groundhog_sim::internal::protections::invariants().into_iter().map(|invariant| invariant.id);
+    let ids = || groundhog_core::protections::invariants().into_iter().map(|invariant| invariant.id);
     ids()
         .find(|known| *known == id)
         .map(str::to_owned)
@@ -34,8 +34,8 @@ pub fn parse_invariant(id: &str) -> Result<String, String> {
 
 /// Parses the id of an injected bug.
 pub fn parse_bug(id: &str) -> Result<Bug, String> {
-    groundhog_sim::internal::protections::bug(id).ok_or_else(|| {
-        unknown_name_error("bug", id, groundhog_sim::internal::protections::bugs().iter().map(|bug| bug.id()))
+    groundhog_core::protections::bug(id).ok_or_else(|| {
+        unknown_name_error("bug", id, groundhog_core::protections::bugs().iter().map(|bug| bug.id()))
     })
 }
 

@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn exactly_one_scenario_detects_each_injected_bug() {
-        for bug in groundhog_sim::internal::protections::bugs() {
+        for bug in groundhog_core::protections::bugs() {
             assert_eq!(scenarios_detecting(bug).count(), 1, "{}", bug.id());
         }
     }

@@ -1,6 +1,6 @@
 //! Parses durations given on the command line.
 
-use groundhog_sim::internal::quantity::{QuantityError, Unit, parse_duration};
+use groundhog_core::quantity::{QuantityError, Unit, parse_duration};
 use std::time::Duration;
 
 /// The longest time limit, which also applies if none is set.

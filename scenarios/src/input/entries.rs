@@ -1,9 +1,10 @@
 //! The kinds of script entry of all protections, for `groundhog explain` and the manual.
 
 use crate::process::registration::documented_protections;
-use groundhog_sim::internal::plan::script::{self, EntryKind, Field, FieldType, Omitted, Role};
-use groundhog_sim::internal::quantity::Unit;
-use groundhog_sim::internal::words::time;
+use groundhog_core::plan::script;
+use groundhog_core::plan::script::{EntryKind, Field, FieldType, Omitted, Role};
+use groundhog_core::quantity::Unit;
+use groundhog_core::words::time;
 
 /// A kind of entry and the protections that have it.
 pub struct SharedKind {

@@ -4,8 +4,8 @@
 use crate::input::scenario_file::Setting;
 use crate::input::targets::{self, Target};
 use crate::requirements::requirement::Requirement;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::protection::{Content, Driver, Filler};
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::protection::limit::{Content, Driver, Filler};
 use groundhog_sim::metrics::FOOTPRINT;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Limit;

@@ -2,8 +2,8 @@
 
 use crate::input::catalogue::CATALOGUE;
 use crate::process::registration::documented_protections;
-use groundhog_sim::internal::external;
-use groundhog_sim::internal::plan::Notation;
+use groundhog_core::plan::notation::Notation;
+use groundhog_exec as external;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use groundhog_sim::protection::Protected;
 use std::collections::BTreeSet;

@@ -17,5 +17,6 @@ pub mod scenario_file;
 pub mod short_runs;
 pub mod small_limits;
 pub mod steady_state;
+pub mod streams_keys;
 pub mod targets;
 pub mod traffic_log;

@@ -3,7 +3,7 @@
 
 use crate::error::error_with_path;
 use crate::input::arguments::parse_invariant;
-use groundhog_reports::internal::input::{FileKind, locate, read_text, without_gz};
+use groundhog_reports::input::{FileKind, locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
 use std::path::Path;

@@ -4,10 +4,10 @@
 
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::MACHINES;
-use groundhog_sim::internal::plan::traffic;
-use groundhog_sim::internal::words::count;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::MACHINES;
+use groundhog_core::plan::traffic;
+use groundhog_core::words::count;
 use groundhog_sim::plan::{Draw, Scenario};
 use serde::{Deserialize, Serialize};
 

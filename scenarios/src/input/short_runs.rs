@@ -9,11 +9,11 @@ use super::steady_state::{
 };
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side, can_bind};
-use groundhog_reports::internal::simulated;
-use groundhog_sim::internal::plan::cycles::{Cycle, Load, Reach};
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::series::Series;
-use groundhog_sim::internal::plan::traffic::MAX_MESSAGES;
+use groundhog_core::plan::cycles::{Cycle, Load, Reach};
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::series::Series;
+use groundhog_core::plan::traffic::MAX_MESSAGES;
+use groundhog_reports::format::simulated;
 use groundhog_sim::plan::Scenario;
 use std::collections::BTreeMap;
 

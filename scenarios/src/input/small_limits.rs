@@ -2,9 +2,9 @@
 //! size it would never reach.
 
 use crate::input::scenario_file::conflict;
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::plan::keys::LINKS;
-use groundhog_sim::internal::plan::keys::streams::LANES;
+use crate::input::streams_keys;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::plan::keys::LINKS;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::num::NonZeroU64;
 
@@ -44,8 +44,11 @@ pub fn sample(scenario: &Scenario, dice: &mut Dice) -> Vec<(&'static Key, i64)> 
     }
     // Such a buffer holds one frame. Only a link of limited bandwidth ever fills it.
     let has_bandwidth = scenario.distribution(&LINKS.bandwidth_bytes_per_s).bounds().1 > 0;
-    if has_bandwidth && scenario.protection.id() == "streams" && dice.per_mille(SHRUNK_PER_MILLE) {
-        limits.push((&LANES.send_buffer_bytes, 1));
+    if has_bandwidth
+        && let Some(send_buffer) = streams_keys::find(scenario, streams_keys::SEND_BUFFER_BYTES)
+        && dice.per_mille(SHRUNK_PER_MILLE)
+    {
+        limits.push((send_buffer, 1));
     }
     if conflict(&applied(scenario, &limits)).is_some() { Vec::new() } else { limits }
 }

@@ -5,14 +5,14 @@
 
 use crate::input::samples;
 use crate::input::scenario_file::Setting;
+use crate::input::streams_keys;
 use crate::requirements::column::{Aggregate, Unit};
 use crate::requirements::requirement::Check;
-use groundhog_sim::internal::metrics::UTILISATION;
-use groundhog_sim::internal::plan::cycles::{Cycle, Load, Reach};
-use groundhog_sim::internal::plan::keys::streams::{MAIL, RING};
-use groundhog_sim::internal::plan::keys::{TIME, TRAFFIC};
-use groundhog_sim::internal::plan::script::{Role, ScriptEntry};
-use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
+use groundhog_core::metrics::capacity::UTILISATION;
+use groundhog_core::plan::cycles::{Cycle, Load, Reach};
+use groundhog_core::plan::keys::{TIME, TRAFFIC};
+use groundhog_core::plan::script::{Role, ScriptEntry};
+use groundhog_core::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Key, Scenario};
 use groundhog_sim::units::SimTime;
 
@@ -281,22 +281,26 @@ pub fn lengthen(
 
 /// How long a node can need to take a full inbox. A run does not wait for that, and counts the mail as undelivered.
 fn mail_drain_ms(load: &Load<'_>) -> f64 {
-    if load.value(&MAIL.lifetime_ms) <= 0.0 {
+    let value = |path| streams_keys::find(load.scenario(), path).map_or(0.0, |key| load.value(key));
+    if value(streams_keys::MAIL_LIFETIME_MS) <= 0.0 {
         return 0.0;
     }
     let mut entries = load.scenario().script.entries.clone();
     entries.retain(|entry| entry.kind.name == "mail-taking");
     let scripted_us =
         entries.iter().filter_map(|entry| Some(entry.values.get("after_us")?[0].bounds().1 as f64));
-    let take_ms = scripted_us.fold(load.value(&MAIL.take_after_us), f64::max) / 1e3;
-    let pass_interval =
-        if load.value(&RING.successors) > 0.0 { &RING.maintenance_ms } else { &MAIL.drain_every_ms };
+    let take_ms = scripted_us.fold(value(streams_keys::MAIL_TAKE_AFTER_US), f64::max) / 1e3;
+    let pass_interval = if value(streams_keys::RING_SUCCESSORS) > 0.0 {
+        streams_keys::RING_MAINTENANCE_MS
+    } else {
+        streams_keys::MAIL_DRAIN_EVERY_MS
+    };
     let protection = load.scenario().protection;
     let custody = protection.vocabulary().keys().find(|key| key.path == "config.custody_entries");
     let Some(custody) = custody else { return 0.0 };
     // Each round fills custody. One more empties it first.
     let rounds = (INBOX_MAILS / load.lowest(custody)).ceil() + 1.0;
-    rounds * (take_ms + load.value(pass_interval))
+    rounds * (take_ms + value(pass_interval))
 }
 
 /// The warm-up that repeats a log until the gauges of `checks` have settled, if it is too short for that and longer

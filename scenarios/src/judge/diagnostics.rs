@@ -7,8 +7,8 @@ use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
 use super::fields::{Fields, NearMiss};
 use crate::input::logs::quoted;
+use groundhog_core::words::{count, counted};
 use groundhog_reports::Exit;
-use groundhog_sim::internal::words::{count, counted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of extra fields, and of disagreements, that are listed individually.

@@ -5,7 +5,7 @@
 //! conversions by deriving `Deserialize`.
 
 use crate::input::logs::{keywords, spellings};
-use groundhog_sim::internal::quantity::{Number, QuantityError, Unit};
+use groundhog_core::quantity::{Number, QuantityError, Unit};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
 use serde_json::{Error, Value};
 

@@ -2,8 +2,8 @@
 
 use super::Answer;
 use crate::process::print::text::width;
-use groundhog_reports::internal::table;
-use groundhog_sim::internal::words::count;
+use groundhog_core::words::count;
+use groundhog_reports::text::table::table;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::iter::{once, repeat};

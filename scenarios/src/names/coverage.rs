@@ -1,14 +1,14 @@
 //! How often each coverage point must be reached: as numbers for the check of a campaign, and as the labelled
 //! details that `groundhog explain` prints.
 
-use groundhog_sim::internal::words::counted;
+use groundhog_core::words::counted;
 use groundhog_sim::invariants::Point;
 use groundhog_sim::protections;
 use std::collections::BTreeMap;
 
 /// A scenario's coverage points, each with its minimum count per 1,000 seeds.
 pub fn coverage_due(scenario: &str) -> BTreeMap<String, u64> {
-    let coverage = groundhog_sim::internal::protections::coverage().into_iter();
+    let coverage = groundhog_core::protections::coverage().into_iter();
     let coverage = coverage.filter(|point| point.scenarios.contains(&scenario));
     coverage.map(|point| (point.id.to_owned(), point.per_thousand_seeds)).collect()
 }

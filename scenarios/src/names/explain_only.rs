@@ -7,9 +7,10 @@ use crate::process::invocation::{command, subcommands};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
 use clap::ValueEnum;
-use groundhog_sim::internal::latency::{LADDER, Percentile};
-use groundhog_sim::internal::plan::script::{self, Omitted};
-use groundhog_sim::internal::words::count;
+use groundhog_core::latency::{LADDER, Percentile};
+use groundhog_core::plan::script;
+use groundhog_core::plan::script::Omitted;
+use groundhog_core::words::count;
 use groundhog_sim::invariants::About;
 
 /// Everything that `groundhog explain` knows.
@@ -86,7 +87,7 @@ fn command_terms() -> impl Iterator<Item = Term> {
 /// The documented invariants that no registered protection has. These are the invariants of `exec`, unless
 /// this invocation has an external program.
 fn unlisted_invariants() -> Vec<Term> {
-    let listed = groundhog_sim::internal::protections::invariants();
+    let listed = groundhog_core::protections::invariants();
     let documented =
         documented_protections().iter().flat_map(|protection| protection.vocabulary().all_invariants());
     let new_term = |about: About| Term {
@@ -100,9 +101,8 @@ fn unlisted_invariants() -> Vec<Term> {
 
 /// Like [`unlisted_invariants`].
 fn unlisted_deviations() -> Vec<Term> {
-    let listed = Vec::from_iter(
-        groundhog_sim::internal::protections::deviations().iter().map(|deviation| deviation.id),
-    );
+    let listed =
+        Vec::from_iter(groundhog_core::protections::deviations().iter().map(|deviation| deviation.id));
     let documented =
         documented_protections().iter().flat_map(|protection| &protection.vocabulary().deviations);
     documented.filter(|deviation| !listed.contains(&deviation.id)).map(topics::deviation_term).collect()

@@ -2,7 +2,7 @@
 
 use crate::input::{entries, keys, scenario_file};
 use crate::process::registration::documented_protections;
-use groundhog_sim::internal::plan::script::{EntryKind, Field, REPEAT, REPEAT_EVERY};
+use groundhog_core::plan::script::{EntryKind, Field, REPEAT, REPEAT_EVERY};
 use groundhog_sim::invariants::InvariantKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

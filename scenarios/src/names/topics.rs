@@ -8,9 +8,9 @@ use crate::input::{keys, scenario_file};
 use crate::names::behaviours;
 use crate::process::invocation::command;
 use crate::process::registration::REGISTERED;
+use groundhog_core::protections::detected_by;
+use groundhog_core::world::nondeterminism::Nondeterminism;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::internal::protections::detected_by;
-use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{About, Deviation, InvariantKind};
 use groundhog_sim::protections;
 
@@ -31,12 +31,12 @@ pub fn all(kind: Kind) -> Vec<Term> {
             questions().iter().map(|entry| new_term(entry.name, &entry.about(), answered_by(entry))).collect()
         }
         Kind::Invariants => {
-            let invariants = groundhog_sim::internal::protections::invariants();
+            let invariants = groundhog_core::protections::invariants();
             let term =
                 |invariant: &About| new_term(invariant.id, invariant.states, invariant_details(invariant));
             invariants.iter().map(term).collect()
         }
-        Kind::Bugs => groundhog_sim::internal::protections::bugs()
+        Kind::Bugs => groundhog_core::protections::bugs()
             .iter()
             .map(|bug| new_term(bug.id(), bug.summary, bug_details(*bug)))
             .collect(),
@@ -45,12 +45,10 @@ pub fn all(kind: Kind) -> Vec<Term> {
             .map(|behaviour| new_term(&behaviour.name, &behaviour.about, behaviour.details()))
             .collect(),
         Kind::Coverage => {
-            let coverage = groundhog_sim::internal::protections::coverage();
+            let coverage = groundhog_core::protections::coverage();
             coverage.iter().map(|point| new_term(point.id, point.says, coverage_details(point))).collect()
         }
-        Kind::Deviations => {
-            groundhog_sim::internal::protections::deviations().iter().map(deviation_term).collect()
-        }
+        Kind::Deviations => groundhog_core::protections::deviations().iter().map(deviation_term).collect(),
         Kind::Faults => fault_terms(),
         Kind::Keys => key_terms(),
         Kind::Plants => {
@@ -153,7 +151,7 @@ pub(super) fn invariant_details(invariant: &About) -> Vec<(&'static str, String)
         outcome == invariant.id || mechanism == Some(invariant.id)
     };
     let bugs: Vec<&str> =
-        groundhog_sim::internal::protections::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
+        groundhog_core::protections::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
     let mut details = vec![("reads", reads.to_owned())];
     if !bugs.is_empty() {
         details.push(("detects", bugs.join(", ")));

@@ -18,7 +18,7 @@ use crate::runner::self_test::{Case, Controls, SEEDS_FOR_RAREST_BUG, SelfTestCon
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::Phase;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::internal::first_of;
+use groundhog_reports::format::first_of;
 use groundhog_reports::{Exit, Failure, Part, exit};
 use std::sync::Arc;
 use std::time::Duration;

@@ -9,9 +9,9 @@ use crate::results::history_file::History;
 use crate::runner::options::check_seed_range;
 use crate::seed_list::backlog::Backlog;
 use crate::seed_list::{self, NightlySpec, SEEDS_PER_DAY};
-use groundhog_reports::internal::first_of;
-use groundhog_reports::internal::history::NightlyRun;
-use groundhog_reports::internal::input::FileKind;
+use groundhog_reports::format::first_of;
+use groundhog_reports::history::NightlyRun;
+use groundhog_reports::input::FileKind;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

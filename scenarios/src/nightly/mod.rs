@@ -49,9 +49,9 @@ use crate::seed_list::backlog::Backlog;
 use crate::seed_list::{self, NightlySpec, SEEDS_PER_DAY, Shard};
 use case_sweeps::SweptCase;
 use clap::Args;
+use groundhog_core::plan::dice::Dice;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, RunFolder};
-use groundhog_sim::internal::plan::Dice;
 use list::{List, load_seed_list};
 use phases::Worker;
 use resume::{requested_shard_set, should_resume};
@@ -310,7 +310,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
     corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));
     let swept_cases = corpus.cases.iter().filter_map(SweptCase::new).collect();
     corpus.cases = shard.select(&corpus.cases);
-    let mut self_test_bugs = groundhog_sim::internal::protections::bugs();
+    let mut self_test_bugs = groundhog_core::protections::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
     self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
     // Only the command with the built-in protections has plans.

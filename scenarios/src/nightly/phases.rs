@@ -25,7 +25,8 @@ use crate::runner::corpus;
 use crate::runner::simulate::RunSettings;
 use crate::seed_list::NightlySpec;
 use crate::seed_list::backlog::Backlog;
-use groundhog_reports::internal::{one_line, real};
+use groundhog_reports::format::real;
+use groundhog_reports::text::one_line;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 

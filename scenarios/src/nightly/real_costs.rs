@@ -68,7 +68,7 @@ fn measure(arguments: &[&str], stop: &AtomicBool) -> Result<Vec<ExceededLimit>> 
     // The output is far smaller than a pipe, so it can be read at the end.
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // Keep Ctrl-C from the child, whose end would look like a failure.
-    let mut child = groundhog_sim::internal::external::spawn_in_own_group(&mut command)?;
+    let mut child = groundhog_exec::spawn_in_own_group(&mut command)?;
     while child.try_wait()?.is_none() {
         if stop.load(Ordering::Relaxed) {
             child.kill()?;

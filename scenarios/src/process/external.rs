@@ -9,8 +9,8 @@
 use super::invocation::{quote, without_secrets};
 use super::print::text;
 use super::secrets;
-use groundhog_reports::internal::hex;
-use groundhog_sim::internal::external::hide_in_output;
+use groundhog_core::secrets::hide_in_output;
+use groundhog_reports::format::hex;
 use sha2::{Digest, Sha256};
 use std::ffi::OsString;
 use std::sync::OnceLock;

@@ -1,6 +1,6 @@
 //! The protections, scenarios and regression cases that a third party registers.
 
-use groundhog_sim::internal::external;
+use groundhog_exec as external;
 use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;
 use groundhog_sim::protections::RANDOM_CALLS;

@@ -1,7 +1,7 @@
 //! Records where and when a random script gives its nodes work, so that its faults strike there.
 
 use super::sizes::around;
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
 
 /// The share of the entries after a crash that strike the recovery from it, in which a node has most to do.
 const RECOVERY_PER_MILLE: u64 = 650;

@@ -4,9 +4,9 @@
 //! numbers favour the ends of their ranges, except that those which multiply the work of a run stay small.
 
 use super::aim::{Aim, Flow};
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::plan::script::{EntryKind, Field, FieldType, Omitted, REPEAT, REPEAT_EVERY};
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::plan::script::{EntryKind, Field, FieldType, Omitted, REPEAT, REPEAT_EVERY};
+use groundhog_core::quantity::Unit;
 use std::ops::RangeInclusive;
 
 pub const NODES: u64 = 4;

@@ -3,8 +3,9 @@
 
 use super::sample::{MAX_ADDED_WORK, apply_steps, estimate_work, small_network};
 use crate::input::scenario_file::Setting;
-use groundhog_sim::internal::plan::keys::TIME;
-use groundhog_sim::internal::plan::{Dice, Notation};
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::plan::keys::TIME;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::plan::{Key, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 

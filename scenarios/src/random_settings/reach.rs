@@ -1,7 +1,7 @@
 //! Counts the faults of random scripts that struck, and the limits that random runs reached.
 
+use groundhog_core::words::count;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::words::count;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};

@@ -6,10 +6,11 @@
 
 use crate::input::scenario_file::{Setting, conflict};
 use crate::input::small_limits;
-use groundhog_sim::internal::plan::generator::generate_within;
-use groundhog_sim::internal::plan::keys::{MACHINES, TIME, TRAFFIC};
-use groundhog_sim::internal::plan::{Dice, Notation};
-use groundhog_sim::internal::protection::Vocabulary;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::plan::generator::generate_within;
+use groundhog_core::plan::keys::{MACHINES, TIME, TRAFFIC};
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::protection::vocabulary::Vocabulary;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 
@@ -293,10 +294,10 @@ fn is_sampled(key: &Key) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_sim::internal::protections::streams::Act;
     use groundhog_sim::plan::Crypto;
     use groundhog_sim::protections;
     use groundhog_sim::protections::streams::benchmark_plans;
+    use groundhog_streams::workload::acts::Act;
 
     #[test]
     fn every_key_is_chosen() {

@@ -1,7 +1,7 @@
 //! Chooses the amounts and times with which a random script approaches the limits of its protection.
 
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::protection::Filler;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::protection::limit::Filler;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::{Limit, Usage};
 

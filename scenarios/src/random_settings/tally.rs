@@ -5,9 +5,10 @@
 
 use super::Reach;
 use crate::runner::triage::Judgement;
-use groundhog_reports::internal::{labelled_details, table};
+use groundhog_core::words::{count, counted};
+use groundhog_reports::failure::labelled_details;
+use groundhog_reports::text::table::table;
 use groundhog_reports::{Exit, Failure, Part, exit};
-use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

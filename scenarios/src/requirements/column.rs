@@ -10,9 +10,10 @@ use super::scope::{Quantity, ScopedMetric, is_latency};
 use crate::process::registration::{REGISTERED, documented_protections};
 use crate::words::glossary;
 use crate::words::spelling::nearest;
-pub use groundhog_reports::internal::Unit;
-use groundhog_sim::internal::metrics::{EFFECT_PREFIX, LOCKOUT};
-use groundhog_sim::internal::plan::script;
+use groundhog_core::metrics::effects::recoveries::LOCKOUT;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::plan::script;
+pub use groundhog_reports::unit::Unit;
 use groundhog_sim::metrics::MAIL_CLASS;
 use std::collections::BTreeSet;
 
@@ -242,7 +243,7 @@ fn possible_count_names(counters: &BTreeSet<&str>) -> Vec<String> {
             let documented =
                 documented_protections().iter().flat_map(|protection| &protection.vocabulary().deviations);
             names.extend(
-                groundhog_sim::internal::protections::deviations()
+                groundhog_core::protections::deviations()
                     .iter()
                     .chain(documented)
                     .map(|deviation| deviation.id),

@@ -4,11 +4,11 @@ use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
 use super::requirement::{Check, Requirement, Side};
 use super::scope::ScopedTotal;
+use groundhog_core::metrics::capacity::RECOVERY;
+use groundhog_core::program::survey::Survey;
+use groundhog_core::words::{count, counted};
 use groundhog_reports::Totals;
-use groundhog_reports::internal::requirement::Standing;
-use groundhog_sim::internal::metrics::RECOVERY;
-use groundhog_sim::internal::program::Survey;
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_reports::requirement::Standing;
 
 const NEVER_COUNTED: &str = "never counted";
 

@@ -6,10 +6,14 @@
 use super::column::{Aggregate, Column, NS_PER_MS, Selector, Unit};
 use super::metrics::{BY_EXPERIMENT, Metrics};
 use super::scope::ScopedMetric;
-use groundhog_sim::internal::metrics::FULL_BY_DESIGN;
-use groundhog_sim::internal::metrics::{ConfirmedKinds, EFFECT_PREFIX, TimeRange, UTILISATION};
-use groundhog_sim::internal::program::RequiredMemory;
-use groundhog_sim::internal::quantity::{self, Number, QuantityError};
+use groundhog_core::metrics::capacity::UTILISATION;
+use groundhog_core::metrics::effects::experiment::ConfirmedKinds;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::metrics::estimate::TimeRange;
+use groundhog_core::metrics::gauge::FULL_BY_DESIGN;
+use groundhog_core::program::survey::direct::RequiredMemory;
+use groundhog_core::quantity;
+use groundhog_core::quantity::{Number, QuantityError};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. `=` is another spelling of `==`.
@@ -99,7 +103,7 @@ pub struct Requirement {
 
 impl Requirement {
     pub fn needs_survey(&self) -> bool {
-        self.metric.figure_id() == groundhog_sim::internal::program::Survey::METRIC
+        self.metric.figure_id() == groundhog_core::program::survey::Survey::METRIC
     }
 
     /// If it requires a program to remember for some time or through some packets: the least that meets it.

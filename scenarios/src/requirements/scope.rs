@@ -3,10 +3,11 @@
 //! They are computed from the same records as `messages.csv`, which a run keeps only if it has such a metric.
 
 use super::metrics::is_named;
-use groundhog_sim::internal::latency::{LADDER, Latency};
-use groundhog_sim::internal::metrics::{FailureKind, MessageLog, MessageRecord};
-use groundhog_sim::internal::plan::script::NodeName;
-use groundhog_sim::internal::quantity::{Number, Unit, parse_duration};
+use groundhog_core::latency::{LADDER, Latency};
+use groundhog_core::metrics::record::{MessageLog, MessageRecord};
+use groundhog_core::outcome::account::FailureKind;
+use groundhog_core::plan::script::NodeName;
+use groundhog_core::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::metrics::REFUSED_MESSAGES;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};

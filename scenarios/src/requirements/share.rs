@@ -3,7 +3,7 @@
 use super::column::Unit;
 use super::metrics::Metrics;
 use super::requirement::{Check, Side};
-use groundhog_sim::internal::metrics::Period;
+use groundhog_core::outcome::account::Period;
 
 /// A message *fails* if it is later than a percentile's threshold, or if a limit on losses counts it.
 #[derive(Clone, Copy, Debug)]

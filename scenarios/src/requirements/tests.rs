@@ -5,8 +5,8 @@ use super::metrics::{Metric, Metrics};
 use super::scope::ScopedMetric;
 use crate::input::arguments::parse_setting;
 use crate::input::targets;
+use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_reports::Totals;
-use groundhog_sim::internal::metrics::Removal;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run_recorded};
 

@@ -9,8 +9,8 @@ use crate::runner::explanation::{SAME_CAUSE, mechanism};
 use crate::runner::failures::{self, ShrinkResult};
 use crate::runner::simulate::Invariants;
 use crate::runner::triage::FailingRuns;
+use groundhog_core::words::count;
 use groundhog_reports::Failure;
-use groundhog_sim::internal::words::count;
 use std::sync::MutexGuard;
 
 /// Holds the locks of everything that a description reads.

@@ -3,7 +3,7 @@
 //! [`file_stem`] reduces a scenario's name to characters that are safe in a file name, so two scenarios can
 //! get the same stem. A hash of the name then tells them apart.
 
-use groundhog_reports::internal::{file_stem, hex};
+use groundhog_reports::format::{file_stem, hex};
 use sha2::{Digest, Sha256};
 
 /// The file stem followed by a hash of the exact name.

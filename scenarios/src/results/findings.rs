@@ -10,8 +10,8 @@ use crate::runner::explanation::{SAME_CAUSE, severity};
 use crate::runner::failures::{ShrinkResult, add_other_violations, keep_command, replay_command};
 use crate::runner::rule::Rule;
 use crate::runner::triage::{Bucket, Example, FailingRuns, Phase};
+use groundhog_core::words::counted;
 use groundhog_reports::Failure;
-use groundhog_sim::internal::words::counted;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Failing runs that probably show the same bug. Both lists start with the most severe.

@@ -8,8 +8,8 @@ use crate::requirements::column::Unit;
 use crate::results::exit::{WriteErrors, is_within};
 use crate::runner::explanation::KNOWN_SINCE;
 use crate::runner::shrinking::folder_of;
-use groundhog_reports::internal::history::{FailurePeriod, NightlyRun, RecordedFailure};
-use groundhog_reports::internal::write_nights;
+use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure};
+use groundhog_reports::write::write_nights;
 use groundhog_reports::{Exit, Failure, exit};
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,7 @@ use crate::process::clock::Instant;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use groundhog_reports::Failure;
-use groundhog_reports::internal::one_line;
+use groundhog_reports::text::one_line;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

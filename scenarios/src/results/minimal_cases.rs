@@ -14,7 +14,7 @@ use crate::runner::rule::Rule;
 use crate::runner::shrinking::{Budget, Criterion, FirstRun, ShrunkPlan, shrink_from};
 use crate::runner::simulate::{RunSettings, simulate};
 use crate::runner::triage::{Bucket, Example, Judgement, Phase};
-use groundhog_reports::internal::write_files;
+use groundhog_reports::folder::atomic_write::write_files;
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 

@@ -52,7 +52,7 @@ use crate::runner::simulate::Invariants;
 use crate::runner::triage::Phase;
 use folders::OutputFolders;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::internal::requirement::RequirementResult;
+use groundhog_reports::requirement::RequirementResult;
 use groundhog_reports::{Exit, Failure, Part, RunFolder};
 use history::HistoryTarget;
 use interim::InterimOutput;

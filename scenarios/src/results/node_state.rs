@@ -3,12 +3,12 @@
 use crate::error::Result;
 use crate::process::print::text::{first_of, width, wrapped};
 use crate::results::exit::print_answer;
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::world::nodes::node_copy::Memory;
 use groundhog_engine::streams::key::StreamKey;
 use groundhog_engine::streams::window::Digest;
 use groundhog_reports::Exit;
-use groundhog_reports::internal::timeline::MessageNames;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::run::Memory;
+use groundhog_reports::timeline::MessageNames;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::cmp::Reverse;

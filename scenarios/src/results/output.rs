@@ -12,7 +12,7 @@ use crate::process::print::progress::Progress;
 use crate::process::print::{github, text};
 use crate::results::exit::{print_known_failures, print_with_featured_diagram};
 use crate::runner::campaign::monitor::{Monitor, Reason};
-use groundhog_reports::internal::write_files;
+use groundhog_reports::folder::atomic_write::write_files;
 use groundhog_reports::{Exit, Report, exit, write};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

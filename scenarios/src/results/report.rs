@@ -9,9 +9,9 @@ use crate::results::slowdowns::SLOWDOWN;
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::failures::{self, ShrinkResult};
-use groundhog_reports::internal::requirement::{RequirementResult, Standing};
+use groundhog_core::words::counted;
+use groundhog_reports::requirement::{RequirementResult, Standing};
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, exit};
-use groundhog_sim::internal::words::counted;
 
 /// The data that a `Report` borrows.
 pub(super) struct ReportContents {

@@ -8,11 +8,11 @@ use crate::requirements::judgement::Judgement;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement, Side};
 use crate::runner::campaign::tally::{Tally, TargetResults};
-use groundhog_reports::internal::one_line;
-use groundhog_reports::internal::requirement::{Charted, RequirementResult, Standing};
+use groundhog_core::latency::LADDER;
+use groundhog_core::program::survey::direct::DirectVerdict;
+use groundhog_reports::requirement::{Charted, RequirementResult, Standing};
+use groundhog_reports::text::one_line;
 use groundhog_reports::{Exit, Failure, Part, exit};
-use groundhog_sim::internal::latency::LADDER;
-use groundhog_sim::internal::program::DirectVerdict;
 
 /// Whether a requirement does not fit the metrics so far, and no later seed can change that. Returns `None`
 /// until each scenario has completed a seed.

@@ -5,7 +5,7 @@
 
 use crate::process::print::text;
 use crate::seed_list::{NightlySpec, first_seed_of_day};
-use groundhog_reports::internal::hex;
+use groundhog_reports::format::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;

@@ -5,10 +5,10 @@ use crate::process::external::with_program;
 use crate::process::invocation::quote;
 use crate::results::slowdowns;
 use crate::runner::campaign::required::{JudgedSeed, JudgedSeeds};
-use groundhog_reports::internal::one_line;
-use groundhog_reports::internal::requirement::{RequirementResult, Standing};
+use groundhog_core::words::{count, counted};
+use groundhog_reports::requirement::{RequirementResult, Standing};
+use groundhog_reports::text::one_line;
 use groundhog_reports::{Failure, Part};
-use groundhog_sim::internal::words::{count, counted};
 
 const PART: &str = "scenario requirements";
 

@@ -11,7 +11,7 @@ use crate::runner::failures;
 use crate::runner::recording::Recording;
 use crate::seed_list::Shard;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::internal::first_of;
+use groundhog_reports::format::first_of;
 use groundhog_reports::{Exit, Failure, ScenarioFacts, Totals};
 use groundhog_sim::plan::Plan;
 use std::sync::{Arc, Mutex, MutexGuard};

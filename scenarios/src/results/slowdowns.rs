@@ -19,9 +19,9 @@ use crate::runner::campaign::{Campaign, Repeat};
 use crate::runner::failures;
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::Triage;
-use groundhog_reports::internal::first_of;
+use groundhog_core::words::counted;
+use groundhog_reports::format::first_of;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare};
-use groundhog_sim::internal::words::counted;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 

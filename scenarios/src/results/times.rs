@@ -4,7 +4,7 @@ use super::report::ReportContents;
 use crate::process::clock::Instant;
 use crate::process::invocation::elapsed;
 use crate::runner::campaign::tally::Tally;
-use groundhog_reports::internal::real;
+use groundhog_reports::format::real;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};

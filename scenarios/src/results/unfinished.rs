@@ -2,8 +2,8 @@
 
 use super::{Results, State};
 use crate::seed_list::backlog::Backlog;
+use groundhog_core::words::count;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::words::count;
 
 /// Whether `failure` only reports the items of a phase that are left in `backlog`.
 pub(super) fn is_skipped_work(failure: &Failure, backlog: &Backlog) -> bool {

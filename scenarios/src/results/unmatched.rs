@@ -1,8 +1,8 @@
 //! Withdraws the violations of an HTTP service if [`has_never_matched`] finds that its `acted` is wrong.
 
 use crate::runner::campaign::tally::Tally;
+use groundhog_exec::has_never_matched;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::external::has_never_matched;
 
 pub(super) fn is_unmatched(tally: &Tally) -> bool {
     let mut totals =

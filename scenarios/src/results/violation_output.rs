@@ -4,8 +4,9 @@
 //! last: the violation, its cause, and the command that repeats it.
 
 use crate::runner::explanation::{MINIMAL_CASE, SETTINGS};
-use groundhog_reports::internal::timeline::picture;
-use groundhog_reports::internal::{Place, SequenceDiagram, labelled_details};
+use groundhog_reports::failure::labelled_details;
+use groundhog_reports::sequence_diagram::{Place, SequenceDiagram};
+use groundhog_reports::timeline::picture;
 use groundhog_reports::{Exit, Failure};
 
 /// The index of the violation whose case is drawn: the last one with a plan short enough to list, or else the

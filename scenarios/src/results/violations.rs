@@ -9,7 +9,7 @@ use crate::runner::explanation::Explanation;
 use crate::runner::failures::ShrinkResult;
 use crate::runner::triage::{FailingRuns, Phase, Triage};
 use groundhog_reports::Failure;
-use groundhog_reports::internal::timeline::Timeline;
+use groundhog_reports::timeline::Timeline;
 use groundhog_sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};

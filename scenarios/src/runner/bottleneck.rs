@@ -4,9 +4,9 @@
 
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
+use groundhog_core::metrics::measurements::Bottleneck;
+use groundhog_core::plan::resource::Resource;
 use groundhog_reports::Totals;
-use groundhog_sim::internal::metrics::Bottleneck;
-use groundhog_sim::internal::plan::Resource;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 

@@ -2,8 +2,8 @@
 //! into the labelled lines of a [`Failure`].
 
 use crate::process::external;
+use groundhog_exec::{Diagnosis, diagnose, split_abort_reason};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::external::{Diagnosis, diagnose, split_abort_reason};
 use groundhog_sim::invariants::Explanation as FaultRecord;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;

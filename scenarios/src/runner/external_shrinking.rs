@@ -14,11 +14,11 @@ use crate::runner::campaign::signals;
 use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::RunSettings;
-use groundhog_sim::internal::explore::shrink::{
+use groundhog_core::explore::shrink::{
     CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_with_hints,
 };
-use groundhog_sim::internal::external::{OperationLog, with_short_wait};
-use groundhog_sim::internal::run::plan_without_excuses;
+use groundhog_core::world::checks::liveness::experiment::plan_without_excuses;
+use groundhog_exec::{OperationLog, with_short_wait};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;

@@ -5,9 +5,9 @@
 
 use crate::input::scenario_file::profile;
 use crate::input::targets::{self, Target};
+use groundhog_core::plan::keys::TRAFFIC;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::internal::hex;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_reports::format::hex;
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

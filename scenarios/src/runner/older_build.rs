@@ -1,7 +1,8 @@
 //! The plans that an older build accepts, and the keys under which it prints an outcome.
 
 use crate::runner::deliveries::{Delivery, Times};
-use groundhog_sim::internal::metrics::{EFFECT_PREFIX, RECOVERY};
+use groundhog_core::metrics::capacity::RECOVERY;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
 use groundhog_sim::metrics::{MAIL_TAKING, REFUSED_MESSAGES};
 use groundhog_sim::plan::Plan;
 use std::collections::BTreeMap;

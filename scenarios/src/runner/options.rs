@@ -10,8 +10,8 @@ use crate::input::scenario_file::{Setting, profile};
 use crate::input::targets::{self, Target};
 use crate::runner::shrinking::{self, Budget};
 use clap::{Arg, ArgMatches, Args};
+use groundhog_core::world::options::POLL_BUDGET;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::internal::run::POLL_BUDGET;
 use groundhog_sim::plan::Plan;
 use std::path::PathBuf;
 

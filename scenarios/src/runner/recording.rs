@@ -5,10 +5,10 @@
 
 use crate::runner::explanation::{Evidence, Explanation};
 use crate::runner::simulate::{RunSettings, gather_from, run_options, simulate};
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::metrics::record::MessageLog;
+use groundhog_exec::OperationLog;
 use groundhog_reports::Trace;
-use groundhog_sim::internal::external::OperationLog;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::metrics::MessageLog;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunError, run_recorded, run_with_logs};

@@ -3,9 +3,10 @@
 //! [`simulate`] returns only the outcome. The `gather` functions also pass each event, as a [`Line`] of the
 //! timeline, to a callback that accumulates a value, such as a sequence diagram.
 
-use groundhog_sim::internal::ledger::observer::{Line, Sink};
-use groundhog_sim::internal::metrics::{MessageLog, Tolerance};
-use groundhog_sim::internal::run::Nondeterminism;
+use groundhog_core::ledger::observer::{Line, Sink};
+use groundhog_core::metrics::capacity::tolerance::Tolerance;
+use groundhog_core::metrics::record::MessageLog;
+use groundhog_core::world::nondeterminism::Nondeterminism;
 use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::Outcome;

@@ -1,6 +1,6 @@
 //! Builds the sequence diagram of a run.
 
-use groundhog_reports::internal::timeline::{Describer, Diagram, Until};
+use groundhog_reports::timeline::{Describer, Diagram, Until};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::NodeId;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use crate::error::error_with_path;
 use crate::input::catalogue::CATALOGUE;
 use crate::input::targets::{self, Target};
 use crate::process::invocation::command;
-use groundhog_reports::internal::input::has_extension;
+use groundhog_reports::input::has_extension;
 use std::path::Path;
 
 /// Resolves catalogue names, scenario files and folders of them. No name selects the whole catalogue.

@@ -5,7 +5,7 @@
 //! recently. A cheap scenario therefore has a high weight.
 
 use crate::input::targets::Target;
-use groundhog_reports::internal::history;
+use groundhog_reports::history;
 
 /// The number of recent runs that affect the weights.
 const RECENT_RUNS: usize = 7;

@@ -4,7 +4,7 @@
 use super::SimTestError;
 use crate::runner::campaign::check::{divergence_failure, nondeterminism_failure, with_usual_causes};
 use crate::runner::simulate::{RunSettings, gather, simulate};
-use groundhog_sim::internal::ledger::compare::{Lockstep, RecordedEvent};
+use groundhog_core::ledger::compare::{Lockstep, RecordedEvent};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 

@@ -1,8 +1,8 @@
 //! The failure of a simulation test.
 
 use super::SEED_VARIABLE;
+use groundhog_core::words::counted;
 use groundhog_reports::{Exit, Failure, Totals, block};
-use groundhog_sim::internal::words::counted;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use std::fmt;

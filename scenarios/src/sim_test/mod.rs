@@ -11,12 +11,13 @@ pub use error::SimTestError;
 
 use crate::input::scenario_file::{self, Setting};
 use crate::runner::failures;
+use groundhog_core::program::survey::Survey;
+use groundhog_core::quantity::Unit;
+use groundhog_core::untested::{Caller, listing};
+use groundhog_core::words::{count, counted};
 use groundhog_reports::Totals;
-use groundhog_reports::internal::{adjustment_lines, tested};
-use groundhog_sim::internal::program::Survey;
-use groundhog_sim::internal::quantity::Unit;
-use groundhog_sim::internal::untested::{Caller, listing};
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_reports::sections::adjusted::adjustment_lines;
+use groundhog_reports::totals::tested;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::program::{Program, protected};

@@ -3,15 +3,15 @@
 use super::confirmation::{has_flat_traffic, has_traffic};
 use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use crate::input::steady_state::has_script;
+use crate::input::streams_keys;
 use crate::requirements::metrics::Metrics;
-use groundhog_sim::internal::external::has_retrying_senders;
-use groundhog_sim::internal::metrics::FaultSize;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::streams::{ADVERSARIES, HANDLERS, LOAD, MAIL};
-use groundhog_sim::internal::plan::keys::{CLOCKS, TRAFFIC};
-use groundhog_sim::internal::plan::series::Series;
-use groundhog_sim::internal::plan::traffic::log::{Log, Resolution};
-use groundhog_sim::internal::protection::Content;
+use groundhog_core::metrics::capacity::fault_size::FaultSize;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::{CLOCKS, TRAFFIC};
+use groundhog_core::plan::series::Series;
+use groundhog_core::plan::traffic::log::{Log, Resolution};
+use groundhog_core::protection::limit::Content;
+use groundhog_exec::has_retrying_senders;
 use groundhog_sim::plan::{Draw, Scenario};
 
 const NS_PER_MS: u128 = 1_000_000;
@@ -66,13 +66,15 @@ pub fn describe(scenario: &Scenario, metrics: &Metrics) -> Option<String> {
     if has_script(scenario) {
         sentences.push(SCRIPT.to_owned());
     }
-    if max_value(scenario, MAIL.lost_per_day.path) > 0 {
+    if max_value(scenario, streams_keys::MAIL_LOST_PER_DAY) > 0 {
         sentences.push(EVEN_LOSSES.to_owned());
     }
-    if max_value(scenario, MAIL.absences.path) > 0 {
+    if max_value(scenario, streams_keys::MAIL_ABSENCES) > 0 {
         sentences.push(ABSENCES.to_owned());
     }
-    if max_value(scenario, MAIL.stalls.path) > 0 || max_value(scenario, MAIL.resets.path) > 0 {
+    if max_value(scenario, streams_keys::MAIL_STALLS) > 0
+        || max_value(scenario, streams_keys::MAIL_RESETS) > 0
+    {
         sentences.push(STALL_TIMING.to_owned());
     }
     if has_flat_traffic(scenario)
@@ -103,11 +105,11 @@ fn describe_traffic(scenario: &Scenario, metrics: &Metrics) -> Vec<String> {
     };
     for series in Series::all(scenario) {
         sentences.push(describe_series(scenario, &series, &measured_time));
-        if series.key().path == HANDLERS.stalls.path {
+        if series.key().path == streams_keys::HANDLER_STALLS {
             sentences.push(STALLED_HANDLERS.to_owned());
         }
         // Only a scenario that delays its traffic has a flood before it.
-        if series.key().path == ADVERSARIES.flood_waves.path
+        if series.key().path == streams_keys::FLOOD_WAVES
             && scenario.distribution(&TRAFFIC.start_ms).bounds().1 <= TRAFFIC.start_ms.default
         {
             sentences.push(OPEN_STREAMS.to_owned());
@@ -147,7 +149,7 @@ fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str
 }
 
 fn has_bursts(scenario: &Scenario) -> bool {
-    scenario.script.has_kind("send") || max_value(scenario, LOAD.bursts.path) > 0
+    scenario.script.has_kind("send") || max_value(scenario, streams_keys::BURSTS) > 0
 }
 
 fn describe_log(scenario: &Scenario, log: &Log) -> Vec<String> {

@@ -4,15 +4,15 @@
 
 use super::relief::busy_resources;
 use super::trials::{SearchTrials, Trial, Verdict};
+use crate::input::streams_keys;
 use crate::requirements::column::Unit;
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::{Check, can_bind};
 use crate::runner::bottleneck::LANE_WINDOW;
 use crate::sizing::search::Phase;
+use groundhog_core::plan::resource::Resource;
+use groundhog_core::words::count;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::plan::Resource;
-use groundhog_sim::internal::plan::keys::streams::MAIL;
-use groundhog_sim::internal::words::count;
 use groundhog_sim::protection::Usage;
 
 /// Goodput is mentioned if it is below this share of the offered rate.
@@ -73,7 +73,7 @@ pub fn other_limit(varied: &str, checks: &[Check], search: &SearchTrials) -> Opt
     let is_main_reason = 2 * refusal.amount > better.metrics.account.undelivered(|_| true);
     // If the ends fail for different reasons, a value between them may pass.
     let binds_everywhere = is_limit_with_room || worse.metrics.lost_share(refusal.reason) > 0.0;
-    let sets_mail = [MAIL.mails.path, MAIL.origins.path].contains(&varied);
+    let sets_mail = [streams_keys::MAILS, streams_keys::MAIL_ORIGINS].contains(&varied);
     let mut with_reason = limits.iter().filter(|limit| limit.facts.reasons.contains(&refusal.reason));
     let is_own = with_reason
         .any(|limit| limit.name == varied || (sets_mail && matches!(limit.usage(), Usage::Fixed(..))));

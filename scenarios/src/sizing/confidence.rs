@@ -380,7 +380,7 @@ mod tests {
     fn assess(requirement: &str, lost: &[u64], method: Method) -> Assessment {
         let metrics = |lost: &[u64]| {
             let seeds = lost.len() as u64;
-            let account = groundhog_sim::internal::metrics::MessageAccount::of_counts(
+            let account = groundhog_core::outcome::account::MessageAccount::of_counts(
                 1_000 * seeds,
                 &[("lost", lost.iter().sum())].into(),
                 |_| None,

@@ -7,20 +7,19 @@
 use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state::{Lengths, has_script, periods};
+use crate::input::streams_keys;
 use crate::requirements::column::Unit;
 use crate::requirements::requirement::Check;
 use crate::sizing::batches::{Batch, WARMUPS_FOR_BATCHES};
 use crate::sizing::sequential::LARGE_RUN_MESSAGES;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::MAIL;
-use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
-use groundhog_sim::internal::plan::traffic::AMOUNT_KEYS;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::series::{Series, fitted_duration_us};
+use groundhog_core::plan::traffic::AMOUNT_KEYS;
 use groundhog_sim::plan::{Key, Scenario};
 
 const WARMUP_KEY: &Key = &TRAFFIC.warmup_ms;
 const DURATION_KEY: &Key = &TRAFFIC.duration_ms;
-const LOSS_DAYS_KEY: &Key = &MAIL.lost_for_days;
 
 /// Longer runs would take too much memory if several ran at once.
 const MAX_BATCHED_MESSAGES: f64 = 400_000.0;
@@ -76,8 +75,10 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         }
     }
     // Lost mail has a duration of its own.
-    if max_value(scenario, MAIL.lost_per_day.path) > 0 {
-        lengths.push((LOSS_DAYS_KEY, 2 * max_value(scenario, LOSS_DAYS_KEY.path)));
+    if max_value(scenario, streams_keys::MAIL_LOST_PER_DAY) > 0
+        && let Some(days) = streams_keys::find(scenario, streams_keys::MAIL_LOST_FOR_DAYS)
+    {
+        lengths.push((days, 2 * max_value(scenario, days.path)));
     }
     settings_for(lengths, settings)
 }

@@ -5,8 +5,8 @@
 use super::confidence::{MANY_EVENTS, gross_miss_factor};
 use super::sequential::Variation;
 use crate::requirements::requirement::Check;
-use groundhog_sim::internal::metrics::Tolerance;
-use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_core::metrics::capacity::tolerance::Tolerance;
+use groundhog_core::plan::cycles::Load;
 use groundhog_sim::plan::Scenario;
 
 const PER_MILLION_IN_PERCENT: f64 = 1e4;

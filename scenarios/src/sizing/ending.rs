@@ -8,8 +8,8 @@ use super::rise::{self, elapsed};
 use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::Check;
 use crate::sizing::levels::Series;
+use groundhog_core::plan::keys::TRAFFIC;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Protected;
 

@@ -8,7 +8,7 @@ use crate::process::invocation::current_command_line;
 use crate::requirements::column::Column;
 use crate::sizing::search::Phase;
 use groundhog_reports::Failure;
-use groundhog_reports::internal::sizing::{self as report, SearchReport};
+use groundhog_reports::sizing::{self as report, SearchReport};
 
 impl Results<'_> {
     /// The HTML report, which plots each metric against the varied key.

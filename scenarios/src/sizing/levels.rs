@@ -1,7 +1,7 @@
 //! The levels of a run's gauges over time, which show when and how often each part of a limit was in use.
 
+use groundhog_core::plan::traffic;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::plan::traffic;
 use groundhog_sim::metrics::{GAUGE_SAMPLES, THROUGHPUT_OVER_TIME};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

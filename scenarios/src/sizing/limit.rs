@@ -4,7 +4,7 @@ use super::experiment::max_value;
 use crate::input::scenario_file::Setting;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::levels::{History, Series};
-use groundhog_sim::internal::protection::{Content, Facts, Zero};
+use groundhog_core::protection::limit::{Content, Facts, Zero};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::{Limit, Usage};
 

@@ -5,11 +5,11 @@ use super::confirmation::{has_flat_traffic, settings_for};
 use super::experiment::{key_of, max_value};
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state::{self, Lengths, periods};
+use crate::input::streams_keys;
 use crate::requirements::requirement::Check;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::MAIL;
-use groundhog_sim::internal::plan::series::{Series, fitted_duration_us};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::series::{Series, fitted_duration_us};
 use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// The default for `--long-run`.
@@ -83,9 +83,12 @@ impl Stretch<'_> {
             Length::LongRuns(scale) => (TRIAL_LENGTHS * scale).max(2.0),
             Length::MeasuredTimes(times) => times as f64,
         };
-        if max_value(self.trial, MAIL.lost_per_day.path) > 0 && is_free(&MAIL.lost_for_days) {
-            let days = max_value(self.trial, MAIL.lost_for_days.path) as f64 * factor;
-            values.push((&MAIL.lost_for_days, days.ceil() as i64));
+        if max_value(self.trial, streams_keys::MAIL_LOST_PER_DAY) > 0
+            && let Some(days_key) = streams_keys::find(self.trial, streams_keys::MAIL_LOST_FOR_DAYS)
+            && is_free(days_key)
+        {
+            let days = max_value(self.trial, days_key.path) as f64 * factor;
+            values.push((days_key, days.ceil() as i64));
         }
         if has_flat_traffic(self.trial) && is_free(&TRAFFIC.duration_ms) {
             let before = Lengths::of(&Load::of(self.trial));

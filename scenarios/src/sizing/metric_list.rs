@@ -7,10 +7,10 @@ use crate::names::{self, Term};
 use crate::process::print::text;
 use crate::requirements::column::{Column, Selector};
 use crate::requirements::metrics::{Metric, Metrics};
-use groundhog_reports::internal::labelled;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::words::count;
+use groundhog_reports::text::labelled;
 use groundhog_sim::cases::{CHECKED, SKIPPED};
-use groundhog_sim::internal::metrics::EFFECT_PREFIX;
-use groundhog_sim::internal::words::count;
 
 const LABEL_WIDTH: usize = 32;
 

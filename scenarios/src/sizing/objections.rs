@@ -7,10 +7,10 @@ use super::trials::{SearchTrials, Trial};
 use crate::input::{short_runs, steady_state};
 use crate::requirements::requirement::Check;
 use crate::sizing::search::{Boundary, Finding, Support};
-use groundhog_reports::internal::adjustment_lines;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::series::is_fault_key;
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::series::is_fault_key;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
@@ -194,11 +194,7 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
 
 /// A kind of fault as a noun that can follow "no".
 pub fn fault_name(kind: &str) -> String {
-    if kind.starts_with("no-") {
-        format!("{kind} fault")
-    } else {
-        groundhog_sim::internal::words::fault_name(kind)
-    }
+    if kind.starts_with("no-") { format!("{kind} fault") } else { groundhog_core::words::fault_name(kind) }
 }
 
 /// Objects if a passing value was not tested in its steady state.

@@ -8,8 +8,9 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::runner::bottleneck::{self, LANE_WINDOW};
 use crate::sizing::search::{Boundary, Finding};
-use groundhog_sim::internal::metrics::{Bottleneck, UTILISATION};
-use groundhog_sim::internal::plan::Resource;
+use groundhog_core::metrics::capacity::UTILISATION;
+use groundhog_core::metrics::measurements::Bottleneck;
+use groundhog_core::plan::resource::Resource;
 use groundhog_sim::plan::Plan;
 
 /// At this utilisation, a message waits for a resource about as long as it then uses it.

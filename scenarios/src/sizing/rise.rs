@@ -2,11 +2,11 @@
 
 use super::experiment::max_value;
 use super::limit::{FLOOR, PEER_AGE, POOL, Rise, SLOTS, SizedLimit, find, sender_table};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::traffic::log::{Log, scaled};
+use groundhog_core::protection::limit::Content;
 use groundhog_engine::guard::CLEANUP_MS;
 use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::traffic::log::{Log, scaled};
-use groundhog_sim::internal::protection::Content;
 use groundhog_sim::plan::Scenario;
 
 /// The new senders of a log are counted in this many steps.
@@ -53,7 +53,7 @@ pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
 }
 
 pub fn elapsed(time_s: f64) -> String {
-    groundhog_reports::internal::simulated((time_s * 1e3) as u64)
+    groundhog_reports::format::simulated((time_s * 1e3) as u64)
 }
 
 /// How long a silent sender is remembered, if the protection remembers senders.

@@ -6,11 +6,11 @@ use crate::sizing::search::Phase;
 use crate::sizing::sequential::{
     Goal, LARGE_RUN_MESSAGES, MAX_SEEDS_FOR_SMALL_SHARE, SeedRange, Variation, Workload,
 };
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::{NETWORK, TRAFFIC};
-use groundhog_sim::internal::plan::script::Role;
-use groundhog_sim::internal::plan::series::Series;
-use groundhog_sim::internal::plan::traffic::log::{Log, Resolution};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::{NETWORK, TRAFFIC};
+use groundhog_core::plan::script::Role;
+use groundhog_core::plan::series::Series;
+use groundhog_core::plan::traffic::log::{Log, Resolution};
 use groundhog_sim::plan::{Draw, Scenario};
 
 /// Even gaps can differ by this much in a log of milliseconds.

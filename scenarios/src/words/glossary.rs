@@ -1,7 +1,8 @@
 //! Reads `glossary.toml`.
 
 use crate::process::registration::REGISTERED;
-use groundhog_sim::internal::metrics::{Failure, FailureKind};
+use groundhog_core::metrics::journey::Failure;
+use groundhog_core::outcome::account::FailureKind;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 

@@ -1,7 +1,7 @@
 //! The bottleneck that a run names is the resource whose doubling through its keys delivers most.
 
 use crate::common::{assert_exit, exit, groundhog, stdout_json};
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
 use serde_json::Value;
 
 const LOAD: &str = "traffic.warmup_ms=100 traffic.duration_ms=400 traffic.bytes=500 time.settle_ms=1000";

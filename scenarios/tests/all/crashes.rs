@@ -4,7 +4,7 @@
 //! otherwise at its deadline, `until_us`.
 
 use crate::common::{groundhog, groundhog_in, stdout, stdout_json};
-use groundhog_sim::internal::plan::FaultKind;
+use groundhog_core::plan::fault::FaultKind;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};

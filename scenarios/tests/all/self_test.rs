@@ -61,7 +61,7 @@ fn a_sample_of_bugs_is_detected_and_shrinks_to_small_cases() {
 #[test]
 #[ignore = "exhaustive: takes several minutes"]
 fn exhaustive_every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_small_case() {
-    let all_bugs = groundhog_sim::internal::protections::bugs();
+    let all_bugs = groundhog_core::protections::bugs();
     let bugs: Vec<&str> = all_bugs.iter().map(|bug| bug.id()).filter(|id| !FLOOD_BUGS.contains(id)).collect();
     assert_eq!(bugs.len() + FLOOD_BUGS.len(), all_bugs.len());
     let cases = assert_detected(&bugs, 5, &[]);

@@ -3,7 +3,7 @@
 use crate::common::exit::{INCOMPLETE, METRIC_MISSED, SUCCESS};
 use crate::common::folder::Folder;
 use crate::common::{groundhog_in, single_spaced, stdout};
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
 
 const FEW_MESSAGES: &str = "run steady-guard --profile nfs --set traffic.senders=2 --set traffic.rate_per_s=20 --set traffic.duration_ms=2s";
 

@@ -45,7 +45,7 @@ fn the_required_memory_is_the_printed_one() {
     assert!((175..195).contains(&(bytes / (36 * 1_024))), "{bytes}");
     assert_contains(
         &result["answer"],
-        &format!("footprint.memory is {}", groundhog_sim::internal::words::count(bytes)),
+        &format!("footprint.memory is {}", groundhog_core::words::count(bytes)),
     );
 }
 

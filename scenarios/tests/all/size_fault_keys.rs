@@ -1,7 +1,7 @@
 //! The effect of a fault follows each key for its size or duration, or `groundhog size` says why it does not.
 
 use crate::common::{groundhog, stdout_json};
-use groundhog_sim::internal::plan::series::is_fault_key;
+use groundhog_core::plan::series::is_fault_key;
 use groundhog_sim::protections::built_in;
 
 /// Shorter than most of the faults below, so that they have to lengthen it.

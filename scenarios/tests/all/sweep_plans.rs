@@ -8,7 +8,7 @@ use crate::common::{
     exit, failure_block, groundhog_in, repeat_command, reports_violation, run_in_shell_at, stderr, stdout,
     stdout_json,
 };
-use groundhog_sim::internal::explore::sweep::exemptions;
+use groundhog_core::explore::sweep::exemptions;
 use groundhog_sim::plan::Plan;
 use serde_json::Value;
 use std::path::Path;

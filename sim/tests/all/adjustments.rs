@@ -1,7 +1,7 @@
 //! Tests that every setting is applied as requested, or that the plan records the adjustment.
 
 use crate::own_protection::vpn_scenario;
-use groundhog_sim::internal::world::clock::Clock;
+use groundhog_core::world::clock::Clock;
 use groundhog_sim::plan::{Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::protections;
 use groundhog_sim::units::{EPOCH_MS, SimTime};

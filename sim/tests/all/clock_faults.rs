@@ -8,7 +8,8 @@ use crate::support::{
     disk_fault_of, fault_during, instant_fault, one_way_plan, open_ended_fault, record_passing_run,
     record_recovering_run, record_run, run_with_and_without, run_with_fault,
 };
-use groundhog_sim::internal::plan::{ClockFault, Death, FaultKind};
+use groundhog_core::plan::fault::clock::ClockFault;
+use groundhog_core::plan::fault::{Death, FaultKind};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
 
@@ -163,7 +164,7 @@ fn a_pause_stops_the_monotonic_clock() {
         burst.cancel_after_us = 100_000;
     });
     let stuck =
-        disk_fault_of(RECEIVER, groundhog_sim::internal::plan::DiskFault::Stuck { fails: false }, &[], 0);
+        disk_fault_of(RECEIVER, groundhog_core::plan::fault::disk::DiskFault::Stuck { fails: false }, &[], 0);
     plan.faults.push(fault_during(FaultId(5), FAULT_START_US..900_000, stuck));
     let first_timeout_us = |pause: bool| {
         let mut plan = plan.clone();

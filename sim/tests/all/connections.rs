@@ -2,11 +2,13 @@
 
 use crate::support::{crash_of, fault_during, idle_plan, outcome_of};
 use futures_util::future::BoxFuture;
-use groundhog_sim::internal::plan::{Death, FaultKind, LinkFault, LinkPlan};
-use groundhog_sim::internal::program::{Act, Burst};
-use groundhog_sim::internal::protection::Vocabulary;
-use groundhog_sim::internal::world::network::{Connection, Frame};
-use groundhog_sim::internal::world::{Node, World};
+use groundhog_core::plan::fault::link::LinkFault;
+use groundhog_core::plan::fault::{Death, FaultKind};
+use groundhog_core::plan::hardware::LinkPlan;
+use groundhog_core::program::workload::act::{Act, Burst};
+use groundhog_core::protection::vocabulary::Vocabulary;
+use groundhog_core::world::network::{Connection, Frame};
+use groundhog_core::world::{Node, World};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, Entry, Plan, PlanError};
 use groundhog_sim::program::{Peer, Program, Work, protected};

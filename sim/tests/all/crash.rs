@@ -4,9 +4,10 @@ use crate::support::{
     RECEIVER, RecordedRun, TimelineLine, crash_of, metric_counts, one_way_plan, record_passing_run,
     record_recovering_run, record_run, run_with_and_without,
 };
+use groundhog_core::plan::crash_model::CrashModel;
+use groundhog_core::plan::fault::{Death, Fault, Phase, When};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Table;
-use groundhog_sim::internal::plan::{CrashModel, Death, Fault, Phase, When};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life, SimTime};
 

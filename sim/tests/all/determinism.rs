@@ -4,17 +4,21 @@ use crate::support::{
     action_at, burst, change_burst, crash_of, fault_during, idle_plan, metric_counts, outcome_of,
     record_recovering_run, record_run,
 };
+use groundhog_core::plan::fault::clock::ClockFault;
+use groundhog_core::plan::fault::disk::DiskFault;
+use groundhog_core::plan::fault::link::LinkFault;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
+use groundhog_core::world::nondeterminism::Nondeterminism;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_difference;
-use groundhog_sim::internal::plan::{ClockFault, Death, DiskFault, Fault, FaultKind, LinkFault, When};
-use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, Replay};
-use groundhog_sim::internal::run::Nondeterminism;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::{Cut, LastPoll, Outcome};
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
+use groundhog_streams::workload::fault::OwnFault;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -374,7 +378,7 @@ fn a_plan_with_an_invalid_reference_is_rejected() {
     let stalled = LinkFault::StallChannel { channel: 4 };
     let link =
         FaultKind::Link { from: NodeId(0), to: NodeId(1), number: None, one_way: false, fault: stalled };
-    let phase = groundhog_sim::internal::plan::Phase::Before;
+    let phase = groundhog_core::plan::fault::Phase::Before;
     let operation_of_node_0 = When::Operation { node: NodeId(0), life: Life(0), operation: 1, phase };
     for (at, kind, expected) in [
         (When::Time { us: 0 }, crash(9), "there is no node 9"),

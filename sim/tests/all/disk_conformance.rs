@@ -6,13 +6,13 @@
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use groundhog_core::world::disk::{Disk, DiskConfig};
 use groundhog_engine::host::Machine;
 use groundhog_engine::host::disk::{
     DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle, OpenOptions,
 };
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::native::NativeMachine;
-use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
 use proptest::prelude::*;
 use std::sync::Arc;

@@ -7,11 +7,11 @@ use crate::support::{
     crash_of, disk_fault_of, fault_during, metric_counts, one_way_plan, open_ended_fault, record_passing_run,
     record_recovering_run, record_run, run_with_and_without, run_with_fault,
 };
+use groundhog_core::plan::crash_model::CrashModel;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation as Op};
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{
-    CrashModel, Death, DiskFault, DiskOperation as Op, Fault, FaultKind, When,
-};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, Life};
 
@@ -133,7 +133,7 @@ fn a_disk_fault_can_begin_at_an_operation_a_step_or_a_poll() {
     let node = RECEIVER;
     let life = Life(0);
     let triggers = [
-        When::Operation { node, life, operation: 50, phase: groundhog_sim::internal::plan::Phase::Before },
+        When::Operation { node, life, operation: 50, phase: groundhog_core::plan::fault::Phase::Before },
         When::Step { node, life, step: Step::Renamed, table: None, count: 5 },
         When::Poll { node, life, poll: 100 },
     ];
@@ -341,7 +341,7 @@ fn run_fault_during_reopen(kind: DiskFault, operation: Op, crash_at: When) -> Re
     let mut plan = one_way_plan();
     let crash = crash_of(RECEIVER, Death::Process, DOWN_US);
     plan.faults.push(Fault::new(FaultId(9), crash_at, crash, None));
-    let phase = groundhog_sim::internal::plan::Phase::Before;
+    let phase = groundhog_core::plan::fault::Phase::Before;
     let at = When::Operation { node: RECEIVER, life: Life(1), operation: 0, phase };
     let disk_fault = first_operations(1, &[operation], kind);
     plan.faults.push(Fault::new(FaultId(0), at, disk_fault, None));

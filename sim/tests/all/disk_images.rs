@@ -2,8 +2,8 @@
 //!
 //! This is an integration test because it needs the optimised library.
 
+use groundhog_core::world::disk::{Disk, DiskConfig};
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
-use groundhog_sim::internal::world::disk::{Disk, DiskConfig};
 use groundhog_sim::plan::DiskProfile;
 
 const MAX_IMAGES: usize = 65_536;

@@ -5,9 +5,10 @@
 
 use crate::support::{crash_of, disk_fault_of, fault_during, open_ended_fault, outcome_of};
 use futures_util::future::join_all;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::{Death, FaultKind};
+use groundhog_core::world::DATA_DIRECTORY;
 use groundhog_engine::host::disk::{DiskPath, OpenOptions};
-use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, FaultKind};
-use groundhog_sim::internal::world::DATA_DIRECTORY;
 use groundhog_sim::plan::{Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;

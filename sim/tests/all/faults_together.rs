@@ -4,14 +4,18 @@
 //! `GROUNDHOG_TEST_SEEDS` sets the number of seeds.
 
 use crate::support::{action_at, assert_faults_ended, crash_of, idle_plan, record_run};
+use groundhog_core::plan::fault::clock::ClockFault;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::link::LinkFault;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, When};
+use groundhog_core::plan::hardware::LinkPlan;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::internal::plan::{
-    ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, LinkPlan, Phase, When,
-};
-use groundhog_sim::internal::protections::streams::{Act, Burst, FrameName, OwnFault, Replay};
 use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
+use groundhog_streams::workload::acts::burst::Burst;
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
+use groundhog_streams::workload::fault::OwnFault;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -5,9 +5,11 @@
 use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
-use groundhog_sim::internal::protections::streams::{Act, Config, Flood, Forgery};
 use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{ActionId, NodeId};
+use groundhog_streams::config::Config;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::acts::flood::{Flood, Forgery};
 
 const VICTIM: NodeId = NodeId(0);
 

@@ -1,7 +1,7 @@
 //! Tests how a third party's keys and sections relate to the simulator's.
 
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::plan::keys::MACHINES;
+use groundhog_core::plan::keys::MACHINES;
+use groundhog_core::plan::notation::Notation;
 
 groundhog_sim::section! {
     /// A third party's section with one of the simulator's paths.

@@ -7,8 +7,9 @@ use crate::support::{
     FAULT_END_US, FAULT_START_US, QUIESCE_US, RECEIVER, RecordedRun, SENDER, application_latency, burst,
     one_way_plan, open_ended_fault, record_passing_run, record_run, run_with_and_without, run_with_fault,
 };
+use groundhog_core::plan::fault::FaultKind;
+use groundhog_core::plan::fault::link::LinkFault;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{FaultKind, LinkFault};
 use groundhog_sim::units::FaultId;
 
 /// A fault of the direction in which the messages travel.

@@ -1,12 +1,14 @@
 //! End-to-end tests of mail: holding, draining and taking it, with crashes and lost carriers.
 
 use crate::support::{action_at, burst, crash_of, idle_plan, metric_counts, open_ended_fault, outcome_of};
+use groundhog_core::plan::fault::{Death, Fault};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, Fault};
-use groundhog_sim::internal::protections::streams::{Act, Config, MailAct, MailPlan};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use groundhog_streams::config::Config;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::mail::{MailAct, MailPlan};
 
 const RECEIVER: NodeId = NodeId(0);
 const SENDER: NodeId = NodeId(1);

@@ -9,9 +9,10 @@ mod vpn;
 mod window;
 
 use crate::support::outcome_of;
+use groundhog_core::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
+use groundhog_core::plan::fault::link::LinkFault;
+use groundhog_core::plan::fault::{Fault, FaultKind};
 use groundhog_engine::bugs::Bugs;
-use groundhog_sim::internal::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
-use groundhog_sim::internal::plan::{Fault, FaultKind, LinkFault};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate};
 use groundhog_sim::program::protected;
@@ -110,9 +111,7 @@ fn a_message_due_before_its_sender_is_ready_is_lost_as_not_ready() {
 #[test]
 fn a_third_party_bug_is_detected_and_distinct_from_the_built_in_ones() {
     let bug = protected(Vpn).vocabulary().bugs[0];
-    assert!(
-        groundhog_sim::internal::protections::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug))
-    );
+    assert!(groundhog_core::protections::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug)));
     let seed_detects_bug = |seed| {
         let mut plan = generate(&vpn_scenario(&[("crashes.at_time", 20)]), seed);
         plan.bugs.push(bug.id().to_owned());

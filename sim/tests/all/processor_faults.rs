@@ -5,11 +5,11 @@ use crate::support::{
     fault_during, one_way_plan, open_ended_fault, record_passing_run, record_recovering_run, record_run,
     run_with_fault,
 };
+use groundhog_core::plan::fault::FaultKind;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::FaultKind;
-use groundhog_sim::internal::protections::streams::OwnFault;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
+use groundhog_streams::workload::fault::OwnFault;
 
 /// By this time, a handler call that began before the fault has returned.
 const STALLED_US: u64 = FAULT_START_US + 5_000;

@@ -4,11 +4,12 @@ use crate::support::{
     RECEIVER, RecordedRun, SENDER, burst, crash_of, fault_during, idle_plan, metric_counts,
     record_passing_run,
 };
+use groundhog_core::plan::fault::disk::DiskFault;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, DiskFault, Fault, FaultKind, When};
-use groundhog_sim::internal::protections::streams::{Config, Quota};
 use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{FaultId, NodeId};
+use groundhog_streams::config::{Config, Quota};
 
 const PRODUCTION: Quota = Quota {
     messages_per_s: 8,

@@ -4,12 +4,13 @@
 use crate::support::{
     RECEIVER, RecordedRun, burst, crash_of, idle_plan, outcome_of, record_passing_run, record_run,
 };
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, When};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{Death, DiskFault, DiskOperation, Fault, FaultKind, Phase, When};
-use groundhog_sim::internal::protections::streams::Config;
 use groundhog_sim::plan::{DiskProfile, Plan};
 use groundhog_sim::units::{FaultId, Life, SimTime};
+use groundhog_streams::config::Config;
 
 const CRASH_KINDS: [Death; 2] = [Death::Process, Death::Power];
 const PHASES: [Phase; 3] = [Phase::Before, Phase::Partly, Phase::After];

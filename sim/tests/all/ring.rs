@@ -5,13 +5,16 @@
 
 use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
 use crate::support::{action_at, burst, fault_during, record_passing_run};
+use groundhog_core::plan::fault::FaultKind;
+use groundhog_core::plan::fault::link::LinkFault;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::{FaultKind, LinkFault};
-use groundhog_sim::internal::protections::streams::{Act, RingPlan, Route};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::acts::burst::Route;
+use groundhog_streams::workload::ring::RingPlan;
 use std::collections::BTreeMap;
 
 /// A node that starts outside the ring.

@@ -4,13 +4,16 @@
 
 use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
 use crate::support::{RecordedRun, action_at, burst, record_passing_run};
+use groundhog_core::accounts::account;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::slots::SlotLimits;
-use groundhog_sim::internal::accounts::account;
-use groundhog_sim::internal::protections::streams::ring::{Order, View};
-use groundhog_sim::internal::protections::streams::{Act, Config, Flood, Forgery, FrameName, Replay, Route};
 use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{ActionId, NodeId};
+use groundhog_streams::config::Config;
+use groundhog_streams::ring::{Order, View};
+use groundhog_streams::workload::acts::burst::Route;
+use groundhog_streams::workload::acts::flood::{Flood, Forgery};
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
 
 const NODES: u16 = 24;
 const SMALL_SLOTS: SlotLimits = SlotLimits { slots: 24, floor: 2, pool: 4, inbox: 1, self_share: 3 };

@@ -3,13 +3,15 @@
 
 use crate::support::ring::{SECOND_US, ring_burst, ring_plan};
 use crate::support::{RecordedRun, action_at, record_passing_run};
+use groundhog_core::accounts::account;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::accounts::account;
-use groundhog_sim::internal::protections::streams::ring::Order;
-use groundhog_sim::internal::protections::streams::{Act, Config, MailPlan};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::{ActionId, NodeId};
+use groundhog_streams::config::Config;
+use groundhog_streams::ring::Order;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::mail::MailPlan;
 
 /// The member that is away while mail is sent to it.
 const ABSENT: NodeId = NodeId(4);

@@ -4,9 +4,9 @@
 
 use crate::support::{RecordedRun, action_at, burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::protections::streams::Act;
 use groundhog_sim::plan::{Action, Plan};
 use groundhog_sim::units::{ActionId, NodeId};
+use groundhog_streams::workload::acts::Act;
 use std::collections::BTreeSet;
 
 const RECEIVER: NodeId = NodeId(0);

@@ -5,18 +5,19 @@
 //! action or fault loses the violation.
 
 use crate::support::{crash_of, open_ended_fault};
-use groundhog_sim::internal::explore::SCHEDULE_SEEDS;
-use groundhog_sim::internal::explore::shrink::{
+use groundhog_core::explore::SCHEDULE_SEEDS;
+use groundhog_core::explore::shrink::{
     CandidateResult, Flaky, Hints, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, Stage, shrink,
     shrink_with_hints,
 };
-use groundhog_sim::internal::plan::{ClockFault, Death, Fault, FaultKind};
-use groundhog_sim::internal::protections::streams::Act;
+use groundhog_core::plan::fault::clock::ClockFault;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Crypto, Plan};
 use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};
+use groundhog_streams::workload::acts::Act;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use std::collections::BTreeSet;

@@ -6,12 +6,16 @@
 use crate::support::{
     RECEIVER, SENDER, burst, crash_of, disk_fault_of, idle_plan, outcome_of, record_passing_run,
 };
+use groundhog_core::plan::crash_model::CrashModel;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::internal::plan::{CrashModel, Death, DiskFault, DiskOperation, Fault, FaultKind, When};
-use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
 use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::run::{RunOptions, run_explained};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
+use groundhog_streams::workload::fault::OwnFault;
+use groundhog_streams::workload::store_acts::{RecordOf, StoreAct};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

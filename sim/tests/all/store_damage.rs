@@ -6,11 +6,13 @@
 use crate::support::{
     RECEIVER, RecordedRun, SENDER, action_at, burst, idle_plan, record_passing_run, record_run,
 };
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, Survivors, When};
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::internal::plan::{Death, Fault, FaultKind, Phase, Survivors, When};
-use groundhog_sim::internal::protections::streams::{Act, FrameName, OwnFault, RecordOf, Replay, StoreAct};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{ActionId, FaultId, Life};
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
+use groundhog_streams::workload::fault::OwnFault;
+use groundhog_streams::workload::store_acts::{RecordOf, StoreAct};
 
 const ACT_US: u64 = 200_000;
 /// How long the node is usually stopped for the act.

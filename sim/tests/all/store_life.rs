@@ -4,7 +4,8 @@ use crate::support::{
     QUIESCE_US, RECEIVER, RecordedRun, disk_fault_of, fault_during, one_way_plan, open_ended_fault,
     outcome_of, record_passing_run, record_recovering_run,
 };
-use groundhog_sim::internal::plan::{DiskFault, DiskOperation, FaultKind};
+use groundhog_core::plan::fault::FaultKind;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::FaultId;
 use serde_json::{Value, json};

@@ -2,13 +2,14 @@
 //! finding is an ordinary plan.
 
 use crate::support::{RECEIVER, SENDER, burst, idle_plan, outcome_of};
-use groundhog_engine::host::observe::Step;
-use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::explore::sweep::{
+use groundhog_core::explore::sweep::{
     Job, JobResult, Level, Probe, ProbedIncarnation, Runner, Settings, Survey, SweepError, Tally, explore,
 };
-use groundhog_sim::internal::plan::{CrashModel, Death, Fault, FaultKind, Phase, Survivors, When};
-use groundhog_sim::internal::world::probe::Point;
+use groundhog_core::plan::crash_model::CrashModel;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, Survivors, When};
+use groundhog_core::world::probe::Point;
+use groundhog_engine::host::observe::Step;
+use groundhog_engine::streams::key::Class;
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, DiskProfile, Plan};
 use groundhog_sim::run::{RunError, RunOptions, run_probed};

@@ -1,9 +1,9 @@
 //! Tests the sweep with disk errors on a third-party program.
 
 use crate::support::outcome_of;
+use groundhog_core::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
+use groundhog_core::explore::sweep::{Settings, Survey};
 use groundhog_engine::host::disk::{DiskError, DiskPath};
-use groundhog_sim::internal::explore::sweep::errors::{ErrorJob, ErrorSweep, ErrorTally};
-use groundhog_sim::internal::explore::sweep::{Settings, Survey};
 use groundhog_sim::plan::{DiskProfile, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;

@@ -2,9 +2,9 @@
 
 use crate::own_protection::vpn_scenario;
 use crate::support::outcome_of;
+use groundhog_core::latency::LADDER;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::latency::LADDER;
-use groundhog_sim::internal::plan::Notation;
 use groundhog_sim::metrics::{LATENCY_OVER_TIME, THROUGHPUT, THROUGHPUT_OVER_TIME};
 use groundhog_sim::plan::generate;
 

@@ -1,10 +1,10 @@
 //! Tests that every message is dispatched exactly once: directly, relayed, reordered or replayed.
 
 use crate::support::{action_at, burst, crash_of, idle_plan, instant_fault, outcome_of, record_passing_run};
+use groundhog_core::plan::fault::Death;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::Death;
-use groundhog_sim::internal::protections::streams::{Act, FrameName, Replay};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use groundhog_streams::workload::acts::{Act, FrameName, Replay};
 
 #[test]
 fn every_message_of_a_quiet_world_is_dispatched_once() {

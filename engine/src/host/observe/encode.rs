@@ -117,21 +117,21 @@ macro_rules! encoded {
         $(number $number:ty: $as_number:expr;)*
         $(bytes $bytes:ty: $as_bytes:expr;)*
     ) => {
-        $(impl $crate::internal::host::observe::Encode for $byte {
+        $(impl $crate::host::observe::encode::Encode for $byte {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let byte: fn(&Self) -> u8 = $as_byte;
                 out.push(byte(self));
             }
         })*
-        $(impl $crate::internal::host::observe::Encode for $number {
+        $(impl $crate::host::observe::encode::Encode for $number {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let number: fn(&Self) -> u64 = $as_number;
-                $crate::internal::host::observe::number(number(self), out);
+                $crate::host::observe::encode::number(number(self), out);
             }
         })*
-        $(impl $crate::internal::host::observe::Encode for $bytes {
+        $(impl $crate::host::observe::encode::Encode for $bytes {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 let bytes: fn(&Self) -> &[u8] = $as_bytes;
@@ -206,7 +206,7 @@ macro_rules! events {
             }
         }
 
-        impl $(<$lifetime>)? $crate::internal::host::observe::Event for $event $(<$lifetime>)? {
+        impl $(<$lifetime>)? $crate::host::observe::encode::Event for $event $(<$lifetime>)? {
             fn kind(&self) -> u8 {
                 self.kind() as u8
             }
@@ -216,11 +216,11 @@ macro_rules! events {
             }
         }
 
-        impl $(<$lifetime>)? $crate::internal::host::observe::Encode for $event $(<$lifetime>)? {
+        impl $(<$lifetime>)? $crate::host::observe::encode::Encode for $event $(<$lifetime>)? {
             #[inline]
             fn encode(&self, out: &mut Vec<u8>) {
                 match self {
-                    $( Self::$variant $({ $($field,)* })? => { $($( $crate::internal::host::observe::Encode::encode($field, out); )*)? } )*
+                    $( Self::$variant $({ $($field,)* })? => { $($( $crate::host::observe::encode::Encode::encode($field, out); )*)? } )*
                 }
                 // `out` is otherwise unused if no variant has fields.
                 let _ = out;

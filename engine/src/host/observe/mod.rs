@@ -7,8 +7,11 @@
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
 
 mod alert;
-pub(crate) mod commit;
-pub(crate) mod encode;
+#[doc(hidden)]
+pub mod commit;
+#[doc(hidden)]
+#[expect(missing_docs, reason = "it is internal")]
+pub mod encode;
 
 pub use alert::Alert;
 pub(crate) use commit::CommitEvent;

@@ -9,7 +9,8 @@
 //! resets the quota, because it limits load and plays no part in replay protection.
 
 mod eviction;
-pub(crate) mod lane;
+#[doc(hidden)]
+pub mod lane;
 #[cfg(test)]
 mod tests;
 

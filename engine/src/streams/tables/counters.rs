@@ -102,12 +102,12 @@ pub struct TableUse {
 }
 
 /// Selects one field of [`Counters`], so that an undo can decrement the field that was incremented.
-pub type CounterSelector = Box<dyn Fn(&mut Counters) -> &mut u64 + Send>;
+pub(crate) type CounterSelector = Box<dyn Fn(&mut Counters) -> &mut u64 + Send>;
 
 impl Tables {
     /// The use of the receiver table's limits, or `None` if it has not changed since the last call.
     /// Admissions that change nothing thus skip the computation.
-    pub fn table_use_if_changed(&mut self) -> Option<TableUse> {
+    pub(crate) fn table_use_if_changed(&mut self) -> Option<TableUse> {
         let now = self.now();
         if self.use_holds_during.as_ref().is_some_and(|period| period.contains(&now)) {
             return None;

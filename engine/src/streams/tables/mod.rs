@@ -9,11 +9,11 @@
 //! The stream of a bad record is refused. Such a record is also called unrestorable.
 
 mod admit;
-pub(crate) mod counters;
+pub mod counters;
 mod custody;
 mod reserve;
 mod restore;
-pub(crate) mod snapshot;
+pub mod snapshot;
 mod state;
 mod sweep;
 

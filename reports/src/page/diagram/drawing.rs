@@ -2,7 +2,7 @@
 //! arrow.
 
 use crate::sequence_diagram::{Mark, Place, Step};
-use groundhog_sim::units::NodeId;
+use groundhog_core::units::NodeId;
 use maud::{Html, html};
 
 /// How far below the top of its row a step is drawn, in pixels.

@@ -13,7 +13,7 @@ mod drawing;
 
 use crate::sequence_diagram::{Mark, Place, Step};
 use crate::timeline::{Entry, Fold, Part, Timeline};
-use groundhog_sim::units::{NodeId, SimTime};
+use groundhog_core::units::{NodeId, SimTime};
 use maud::{Html, html};
 use std::collections::BTreeSet;
 

@@ -5,8 +5,8 @@ use crate::format::round_duration;
 use crate::plot::theme::Colour;
 use crate::plot::thresholds::Thresholds;
 use crate::plot::{Axis, Line, Marker, Plot, to_f64};
-use groundhog_sim::figures::{Figure, Shape, Span};
-use groundhog_sim::internal::latency::LADDER;
+use groundhog_core::figures::{Figure, Shape, Span};
+use groundhog_core::latency::LADDER;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -90,7 +90,7 @@ impl TimeWindow<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use groundhog_sim::units::SimTime;
+    use groundhog_core::units::SimTime;
 
     #[test]
     fn thinning_keeps_an_outlier_and_a_rare_class() {

@@ -5,8 +5,8 @@
 use super::{TimeWindow, has_data, staircase};
 use crate::plot::theme::{FAILED, SERIES};
 use crate::plot::{Axis, Band, Line, Marker, Plot, Y_TICKS, to_f64};
-use groundhog_sim::figures::Shape;
-use groundhog_sim::metrics::TIMELINE;
+use groundhog_core::figures::Shape;
+use groundhog_core::metrics::TIMELINE;
 use std::cmp::Reverse;
 
 /// The marks of periods such as stalls reach from this fraction of a chart's height to its top.

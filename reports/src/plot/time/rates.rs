@@ -6,7 +6,7 @@ use crate::format::{decimal, round_duration};
 use crate::plot::theme::{Colour, INK};
 use crate::plot::thresholds::Thresholds;
 use crate::plot::{Axis, Band, Line, Plot, Y_TICKS, to_f64};
-use groundhog_sim::figures::ByName;
+use groundhog_core::figures::ByName;
 
 /// The vertical coordinate of one event per second. One event a day must not round to zero.
 const ONE_PER_S: u64 = 1_000_000;

@@ -6,12 +6,12 @@
 use super::limits::per_million;
 use super::{NS_PER_S, TimeCharts, messages_over_time, metrics_over_time};
 use crate::report::Run;
-use groundhog_sim::figures::{Figure, LimitUse, Shape, Span};
-use groundhog_sim::metrics::{BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Crypto;
-use groundhog_sim::protections::streams::benchmark_plans;
-use groundhog_sim::units::SimTime;
+use groundhog_core::figures::{Figure, LimitUse, Shape, Span};
+use groundhog_core::metrics::{BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
+use groundhog_core::outcome::Outcome;
+use groundhog_core::plan::Crypto;
+use groundhog_core::units::SimTime;
+use groundhog_streams::benchmark_plans;
 
 /// A time series has one value for each slice of 0.1 s.
 const SLICE_NS: u64 = NS_PER_S / 10;

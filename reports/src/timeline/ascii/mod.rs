@@ -7,7 +7,7 @@ use super::rows::Row;
 use crate::format::counted;
 use crate::sequence_diagram::{Mark, Place, SequenceDiagram, Step};
 use crate::text::wrapped;
-use groundhog_sim::units::{NodeId, SimTime};
+use groundhog_core::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
 
 /// The minimum width of a diagram.

@@ -5,7 +5,7 @@ use crate::sequence_diagram::{Mark, Place, SequenceDiagram};
 use crate::timeline::Timeline;
 use crate::timeline::rows::Row;
 use crate::timeline::selection::Selection;
-use groundhog_sim::units::{NodeId, SimTime};
+use groundhog_core::units::{NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn row(time_us: u64, place: Place, text: &str) -> Row {

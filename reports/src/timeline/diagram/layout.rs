@@ -12,8 +12,8 @@ use crate::timeline::duplicates::number_acceptances;
 use crate::timeline::folded::Timeline;
 use crate::timeline::rows::{Role, Row};
 use crate::timeline::selection::Selection;
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::units::{MessageId, NodeId};
+use groundhog_core::outcome::Outcome;
+use groundhog_core::units::{MessageId, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -13,10 +13,10 @@ use super::names::MessageNames;
 use super::rows::Rows;
 use crate::sequence_diagram::{Mark, Place, SequenceDiagram};
 use crate::text::wrapped;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::outcome::Violation;
-use groundhog_sim::plan::Plan;
-use groundhog_sim::units::{MessageId, NodeId, SimTime};
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::outcome::Violation;
+use groundhog_core::plan::Plan;
+use groundhog_core::units::{MessageId, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 

@@ -4,9 +4,9 @@
 use super::Diagram;
 use crate::format::{count, first_of};
 use crate::sequence_diagram::{Place, SequenceDiagram};
-use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::Action;
-use groundhog_sim::units::{MessageId, NodeId};
+use groundhog_core::outcome::Outcome;
+use groundhog_core::plan::Action;
+use groundhog_core::units::{MessageId, NodeId};
 
 /// The maximum number of entries in the legend, and of nodes that a note names.
 const MAX_NOTE_ITEMS: usize = 8;

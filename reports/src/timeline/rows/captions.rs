@@ -3,12 +3,12 @@
 use super::{FIRST_BOOT, Frame, Role, Rows};
 use crate::sequence_diagram::{Mark, Place};
 use crate::timeline::caption::{Caption, copy_suffix, event_text, spaced};
-use groundhog_engine::internal::host::observe::CommitEvent;
-use groundhog_engine::internal::store::name::is_note;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::plan::DiskOperation;
-use groundhog_sim::ledger::event::{DiagramStep, Event, LastStep};
-use groundhog_sim::units::{FaultId, FrameNumber, Life, MessageId, NodeId, REPLAYED};
+use groundhog_core::ledger::event::{DiagramStep, Event, LastStep};
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::plan::fault::disk::DiskOperation;
+use groundhog_core::units::{FaultId, FrameNumber, Life, MessageId, NodeId, REPLAYED};
+use groundhog_engine::host::observe::commit::CommitEvent;
+use groundhog_engine::store::name::is_note;
 
 /// The kind of event that reports an external program's file operation.
 const SYSTEM_CALL: &str = "call";

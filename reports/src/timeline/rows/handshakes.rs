@@ -4,7 +4,7 @@
 //! ready, and the calls with which a new connection begins, up to the first that names the packet's message.
 //! If none names it, as with a hashed key, all of them stay visible.
 
-use groundhog_sim::units::NodeId;
+use groundhog_core::units::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The calls of one replica.

@@ -2,19 +2,20 @@
 //!
 //! The values are arbitrary but fixed for each seed. Together they fill every part of a report.
 
+use groundhog_core::latency::Latency;
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, When};
+use groundhog_core::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
 use groundhog_sim::figures::{ByName, Cell, Figure, LimitUse, Shape, Span};
-use groundhog_sim::internal::latency::Latency;
-use groundhog_sim::internal::plan::{
-    ClockPlan, Costs, Death, DiskLatency, Fault, FaultKind, LinkPlan, NodePlan, Phase, Profile, When,
-};
-use groundhog_sim::internal::protections::streams::{Act, Burst, Config};
 use groundhog_sim::metrics::TIMELINE;
 use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
 use groundhog_sim::plan::{Action, Crypto, DiskProfile, Entry, Plan};
 use groundhog_sim::protections::streams::Streams;
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId, SimTime};
+use groundhog_streams::config::Config;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::acts::burst::Burst;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -2,13 +2,13 @@
 
 use crate::judge::{Answer, Answering, Divergence, Judge, Opening};
 use groundhog_engine::guard::limits::Limits;
+use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{self, GuardConfig, Issued, Message};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::identity::{Did, NetworkId};
-use groundhog_engine::internal::guard::record::peer_key;
-use groundhog_engine::internal::store::name::{record_name, record_path};
+use groundhog_engine::store::name::{record_name, record_path};
 use groundhog_engine::units::{Sequence, WallMs};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};

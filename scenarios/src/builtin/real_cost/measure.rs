@@ -4,9 +4,10 @@
 
 use crate::calibration::percentile_of;
 use crate::error::Result;
-use groundhog_reports::internal::{duration, labelled};
+use groundhog_core::words::count;
+use groundhog_reports::format::duration;
+use groundhog_reports::text::labelled;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::words::count;
 use serde::Serialize;
 
 /// Messages arrive in bursts, so that the fixed cost of a commit does not hide that of a scan.

@@ -2,10 +2,10 @@
 
 use super::page::{Page, number, share};
 use crate::builtin::store::regime_name;
+use groundhog_engine::guard::record::peer_key;
+use groundhog_engine::guard::snapshot::{PeerSnapshot, Snapshot};
 use groundhog_engine::identity::Did;
-use groundhog_engine::internal::guard::record::peer_key;
-use groundhog_engine::internal::guard::snapshot::{PeerSnapshot, Snapshot};
-use groundhog_engine::internal::store::name::record_name;
+use groundhog_engine::store::name::record_name;
 
 pub fn describe(page: &mut Page, snapshot: &Snapshot) {
     let lease = match snapshot.lease {

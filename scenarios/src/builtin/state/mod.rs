@@ -9,14 +9,14 @@ mod streams;
 pub use streams::store_totals;
 
 use crate::results::node_state::{History, Inspector, Look};
-use groundhog_engine::internal::streams::events::{CustodyStall, Decision, EngineEvent};
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::world::nodes::node_copy::Memory;
+use groundhog_engine::streams::events::{CustodyStall, Decision, EngineEvent};
 use groundhog_engine::streams::window::VerdictKind;
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::protections::streams::event::transaction::{MailGone, MailStep};
-use groundhog_sim::internal::protections::streams::event::{Event, Observed, Report};
-use groundhog_sim::internal::run::Memory;
 use groundhog_sim::program::NodeEvent;
 use groundhog_sim::units::NodeId;
+use groundhog_streams::event::transaction::{MailGone, MailStep};
+use groundhog_streams::event::{Event, Observed, Report};
 use page::Page;
 
 pub const INSPECTOR: Inspector = Inspector { follow, describe };

@@ -3,12 +3,13 @@
 use crate::builtin::store::format_time;
 use crate::process::print::text::{width, wrapped};
 use crate::results::node_state::Look;
+use groundhog_core::accounts::account;
+use groundhog_core::words::count;
+use groundhog_core::world::nodes::node_copy::Memory;
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::{MonotonicNs, WallMs};
-use groundhog_reports::internal::{hex, table};
-use groundhog_sim::internal::accounts::account;
-use groundhog_sim::internal::run::Memory;
-use groundhog_sim::internal::words::count;
+use groundhog_reports::format::hex;
+use groundhog_reports::text::table::table;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeMap;
 

@@ -2,10 +2,10 @@
 
 use super::page::{Page, number, share};
 use crate::results::node_state::Look;
+use groundhog_core::words::counted;
 use groundhog_engine::identity::Did;
-use groundhog_engine::internal::receipts::snapshot::{Snapshot, Wait};
 use groundhog_engine::receipts::Attempt;
-use groundhog_sim::internal::words::counted;
+use groundhog_engine::receipts::snapshot::{Snapshot, Wait};
 use std::cmp::Reverse;
 
 pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {

@@ -2,10 +2,10 @@
 
 use super::page::{Page, number, share};
 use crate::results::node_state::Look;
-use groundhog_engine::internal::registry::Snapshot;
+use groundhog_core::words::counted;
+use groundhog_engine::registry::reservations::Snapshot;
 use groundhog_engine::registry::{Message, WhenRejected};
 use groundhog_engine::units::WallMs;
-use groundhog_sim::internal::words::counted;
 
 pub fn describe(page: &mut Page, look: &Look<'_>, snapshot: &Snapshot) {
     let Snapshot { reserved, running, signers, config, capacity, .. } = snapshot;

@@ -3,14 +3,14 @@
 use super::page::{Page, number, share};
 use crate::builtin::store::introducer_name;
 use crate::results::node_state::{Changes, Look};
-use groundhog_engine::internal::streams::Snapshot;
-use groundhog_engine::internal::streams::record::{CUSTODY_MAX_ENTRIES, CustodyEntry, Stored};
+use groundhog_core::words::{count, counted};
 use groundhog_engine::streams::Introducer;
 use groundhog_engine::streams::key::StreamKey;
+use groundhog_engine::streams::record::{CUSTODY_MAX_ENTRIES, CustodyEntry, Stored};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotIndex, SlotLimits};
+use groundhog_engine::streams::tables::snapshot::Snapshot;
 use groundhog_engine::streams::window::Window;
 use groundhog_engine::units::WallMs;
-use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::units::{NodeId, SimTime};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,12 @@
 //! Formats the records of a streams store for `groundhog store`, as text or JSON.
 
 use crate::process::print::text::{self, width, wrapped};
-use groundhog_engine::internal::streams::inspect::Inspected;
-use groundhog_engine::internal::streams::record::Stored;
+use groundhog_core::words::count;
 use groundhog_engine::streams::Introducer;
+use groundhog_engine::streams::inspect::Inspected;
 use groundhog_engine::streams::key::Table;
+use groundhog_engine::streams::record::Stored;
 use groundhog_engine::units::WallMs;
-use groundhog_sim::internal::words::count;
 use serde_json::{Value, json};
 
 /// The width of the first column of a record's summary line.

@@ -3,17 +3,19 @@
 
 use crate::error::Result;
 use crate::process::print::text;
+use groundhog_engine::guard::record::journal_schema;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
-use groundhog_engine::internal::guard::record::journal_schema;
-use groundhog_engine::internal::store::WATERMARK_PREFIX;
-use groundhog_engine::internal::store::inspect::{self, Cleared, StoreContents, clear, read_contents};
-use groundhog_engine::internal::store::journal::{self, JournalContents};
-use groundhog_engine::internal::store::name::{
+use groundhog_engine::store::inspect;
+use groundhog_engine::store::inspect::{Cleared, StoreContents, clear, read_contents};
+use groundhog_engine::store::journal;
+use groundhog_engine::store::journal::JournalContents;
+use groundhog_engine::store::name::{
     EXCESS_NOTE, EXCESS_NOTE_TEMPORARY, FileName, JOURNAL, JOURNAL_FENCE, JOURNAL_MARKER, JOURNAL_TEMPORARY,
 };
-use groundhog_engine::internal::streams::inspect::{Inspection, inspect};
+use groundhog_engine::store::watermark::WATERMARK_PREFIX;
+use groundhog_engine::streams::inspect::{Inspection, inspect};
 use groundhog_engine::{RecordName, StoreOpenError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

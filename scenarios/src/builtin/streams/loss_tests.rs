@@ -1,9 +1,9 @@
 //! Generated scripts in which mail, long messages and retries meet passing faults and tight limits.
 
 use crate::input::scenario_file;
+use groundhog_core::plan::dice::Dice;
 use groundhog_engine::bugs::Bug;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::plan::Dice;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::generate;
 use groundhog_sim::run::{RunOptions, run, run_recorded};

@@ -3,8 +3,8 @@
 use crate::error::Result;
 use crate::input::durations::parse_real_time;
 use clap::Args;
-use groundhog_reports::internal::input::read_text;
-use groundhog_sim::internal::external::ExternalProgram;
+use groundhog_exec::ExternalProgram;
+use groundhog_reports::input::read_text;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;

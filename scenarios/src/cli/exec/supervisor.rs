@@ -1,6 +1,6 @@
 //! Stands in for the Groundhog process that runs in a [`ProcessNamespace`].
 
-use groundhog_sim::internal::external::ProcessNamespace;
+use groundhog_exec::ProcessNamespace;
 use rustix::process::{Pid, Signal, kill_process};
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;

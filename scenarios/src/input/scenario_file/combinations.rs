@@ -1,9 +1,9 @@
 //! The rules that span several keys of a scenario. They apply once every key has been read.
 
 use super::reader::{Reader, ScenarioError, Setting};
-use groundhog_sim::internal::plan::keys::program::LOAD;
-use groundhog_sim::internal::plan::keys::{LINKS, too_many_bursts};
-use groundhog_sim::internal::plan::traffic;
+use groundhog_core::plan::keys::program::LOAD;
+use groundhog_core::plan::keys::{LINKS, too_many_bursts};
+use groundhog_core::plan::traffic;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// Checks the rules that involve several keys.

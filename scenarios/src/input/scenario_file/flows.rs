@@ -3,13 +3,13 @@
 use super::entry_list::{EntryList, EntrySource};
 use super::reader::{Reader, ScenarioError, Value, ValueError, ValueResult, suggestion};
 use super::values::{distribution, invalid, keyword, text_of};
+use crate::input::streams_keys;
 use crate::words::spelling::nearest;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::keys::program::LOAD;
+use groundhog_core::plan::script::NodeName;
+use groundhog_core::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section, is_used};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::program::LOAD;
-use groundhog_sim::internal::plan::keys::streams::RELAYS;
-use groundhog_sim::internal::plan::script::NodeName;
-use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section, is_used};
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Protected;
 use toml::de::DeValue;
@@ -58,11 +58,12 @@ impl<'a> FlowSource<'a> {
             return Err(ScenarioError { location: location.clone(), message });
         }
         let amounts = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight, &TRAFFIC.log];
-        let amounts = amounts.map(|key| (key, "give each flow a rate, or use traffic.scale"));
-        let senders = [&TRAFFIC.senders, &RELAYS.relays, &RELAYS.newcomers].map(|key| (key, "leave it out"));
-        for (key, remedy) in amounts.into_iter().chain(senders) {
+        let amounts = amounts.map(|key| (key.path, "give each flow a rate, or use traffic.scale"));
+        let senders = [TRAFFIC.senders.path, streams_keys::RELAYS, streams_keys::NEWCOMERS]
+            .map(|path| (path, "leave it out"));
+        for (path, remedy) in amounts.into_iter().chain(senders) {
             reader
-                .error_at(key.path, format!("traffic.flows replaces this key; {remedy}"))
+                .error_at(path, format!("traffic.flows replaces this key; {remedy}"))
                 .map_or(Ok(()), Err)?;
         }
         let flows = entries.iter().enumerate().map(|(index, entry)| read(reader, index, entry, scenario));

@@ -21,9 +21,10 @@ pub use reader::{ScenarioError, Setting};
 
 use crate::process::registration::documented_protections;
 use combinations::{check_combinations, has_unscripted_load, replace_traffic_amount};
-use groundhog_reports::internal::threshold_names;
-use groundhog_sim::internal::plan::{Notation, series};
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::plan::series;
+use groundhog_core::quantity::Unit;
+use groundhog_reports::compare::thresholds::threshold_names;
 use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;

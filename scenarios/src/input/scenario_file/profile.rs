@@ -4,11 +4,11 @@ use super::reader::{Reader, Value, ValueResult};
 use super::values::{distribution, integer_in, invalid, quantity, string};
 use super::{FORMAT, ScenarioError, Setting};
 use crate::words::spelling::nearest;
-use groundhog_reports::internal::input;
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::plan::keys::{MACHINES, MachineKeys};
-use groundhog_sim::internal::plan::stalls::{MAX_STALLS, MIN_GAP_US, Stalls};
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::plan::keys::{MACHINES, MachineKeys};
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::plan::stalls::{MAX_STALLS, MIN_GAP_US, Stalls};
+use groundhog_core::quantity::Unit;
+use groundhog_reports::input;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
 

@@ -5,7 +5,7 @@ use super::reader::{Reader, ScenarioError, Setting, Value, ValueError, ValueResu
 use super::values::{integer_in, quantity, string};
 use crate::input::axis::Axis;
 use crate::requirements::requirement::Requirement;
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::quantity::Unit;
 
 /// The most seeds per trial.
 pub const MAX_SEEDS: i64 = 100_000;

@@ -4,8 +4,8 @@
 //! adds another assignment. The caller then reads each key with a function that converts its value.
 
 use crate::words::spelling::nearest;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::script;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::script;
 use groundhog_sim::protections;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

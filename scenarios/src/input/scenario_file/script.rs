@@ -5,10 +5,11 @@ use super::reader::{Assignment, Reader, ScenarioError, Value, ValueError, ValueR
 use super::values::{choice, distribution, invalid, keyword, text_of};
 use crate::input::entries;
 use crate::words::spelling::nearest;
-use groundhog_sim::internal::plan::script::{
-    self, EntryKind, Field, FieldType, KIND_FIELD, NodeChoice, NodeName, SECTION, Script, ScriptEntry,
+use groundhog_core::plan::script;
+use groundhog_core::plan::script::{
+    EntryKind, Field, FieldType, KIND_FIELD, NodeChoice, NodeName, SECTION, Script, ScriptEntry,
 };
-use groundhog_sim::internal::words::count;
+use groundhog_core::words::count;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use groundhog_sim::protection::Protected;
 use toml::de::DeValue;

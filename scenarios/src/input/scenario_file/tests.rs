@@ -4,8 +4,8 @@
 
 use super::{Setting, read};
 use crate::input::catalogue::CATALOGUE;
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::plan::keys::TIME;
+use groundhog_core::plan::keys::TIME;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protections::all;
 use std::ops::Range;
@@ -242,8 +242,7 @@ fn assert_valid_plans(step: usize) {
         }
         let mut settings = vec![setting("nodes", "1000")];
         // This selects the large scenarios whose load comes from bursts instead of `[traffic]`.
-        if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::internal::plan::traffic::is_used(&scenario)
-        {
+        if scenario.seeds_per_thousand < 1_000 && !groundhog_core::plan::traffic::is_used(&scenario) {
             // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of
             // action.
             settings.push(setting("load.bursts", "1000"));

@@ -5,8 +5,8 @@
 
 use super::reader::{Value, ValueError, ValueResult, suggestion};
 use crate::words::spelling::nearest;
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::quantity::{QuantityError, Unit};
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::quantity::{QuantityError, Unit};
 use groundhog_sim::plan::{Draw, Key};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};

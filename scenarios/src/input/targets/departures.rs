@@ -4,9 +4,9 @@ use super::Target;
 use crate::input::keys::section_of;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
-use groundhog_reports::internal::adjustment_lines;
-use groundhog_sim::internal::metrics::EFFECT_PREFIX;
-use groundhog_sim::internal::plan::series::Series;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::plan::series::Series;
+use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_sim::plan::{Adjustment, Draw, Scenario};
 
 /// The metrics of a kind of fault that mean something even if no message met it. Replays can follow any crash.

@@ -5,7 +5,7 @@ use crate::input::arguments::unknown_name_error;
 use crate::input::catalogue::{CATALOGUE, lacks_program, other_exec_scenarios, plans, questions};
 use crate::input::scenario_file::{self, Setting};
 use crate::process::print::text;
-use groundhog_reports::internal::input::{FileKind, has_extension};
+use groundhog_reports::input::{FileKind, has_extension};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protections;
 use std::path::Path;
@@ -95,7 +95,7 @@ fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, S
 /// that way, this reads it from its new place and prints a note.
 pub fn read_current_or_archived(path: &Path, kind: FileKind) -> Result<String, String> {
     let text = kind.read_text(path).or_else(|error| {
-        let moved = groundhog_reports::internal::moved(path).ok_or(error)?;
+        let moved = groundhog_reports::folder::archive::moved(path).ok_or(error)?;
         text::err(format_args!(
             "note: {} was moved by a later run; using {}\n",
             path.display(),

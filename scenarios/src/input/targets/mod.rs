@@ -11,7 +11,7 @@ pub use seeds::reordered;
 use crate::input::scenario_file::question::FileRequirements;
 use crate::input::small_limits;
 use crate::requirements::scope::ScopedMetric;
-use groundhog_sim::internal::metrics::ConfirmedKinds;
+use groundhog_core::metrics::effects::experiment::ConfirmedKinds;
 use groundhog_sim::plan::{Plan, Scenario};
 use groundhog_sim::protection::Protected;
 use std::collections::BTreeMap;

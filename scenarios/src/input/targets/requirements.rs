@@ -6,8 +6,8 @@ use crate::input::{invented_senders, short_runs, steady_state, traffic_log};
 use crate::process::print::text;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
-use groundhog_reports::internal::one_line;
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
+use groundhog_reports::text::one_line;
 use groundhog_sim::plan::Plan;
 use std::slice::from_ref;
 

@@ -3,10 +3,10 @@
 use super::{Source, Target};
 use crate::input::small_limits;
 use crate::requirements::requirement::Requirement;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::plan::generator::generate_checked;
+use groundhog_core::plan::keys::TIME;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::plan::generator::generate_checked;
-use groundhog_sim::internal::plan::keys::TIME;
 use groundhog_sim::plan::{Crypto, Key, Plan, PlanError, Scenario, generate, generate_swarm};
 use std::borrow::Cow;
 

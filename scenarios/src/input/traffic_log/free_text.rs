@@ -7,7 +7,7 @@ use super::time_format::TimeFormat;
 use super::times::{self, Form};
 use crate::input::logs::lines::Line;
 use crate::input::logs::{offset_in, quoted, spellings};
-use groundhog_reports::internal::first_of;
+use groundhog_reports::format::first_of;
 use jiff::fmt::strtime::BrokenDownTime;
 use regex_lite::{Regex, escape};
 use std::cmp::Reverse;

@@ -8,7 +8,7 @@ use super::remarks::MAX_LISTED;
 use super::{formats, free_text, spreads};
 use crate::input::logs::{keywords, quoted, spellings};
 use crate::process::invocation::quote;
-use groundhog_reports::internal::first_of;
+use groundhog_reports::format::first_of;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,7 +6,7 @@ use super::times::{self, Form};
 use super::{formats, free_text};
 use crate::input::logs::mapping::{self, Pairs};
 use crate::input::logs::{quoted, spellings};
-use groundhog_reports::internal::first_of;
+use groundhog_reports::format::first_of;
 use std::collections::BTreeSet;
 
 const MAX_LISTED_FIELDS: usize = 100;

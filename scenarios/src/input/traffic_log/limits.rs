@@ -1,8 +1,8 @@
 //! The limits of a whole traffic log. Unlike `judge`, its reader keeps every row in memory.
 
 use crate::input::logs::lines::Lines;
-use groundhog_sim::internal::plan::traffic::MAX_MESSAGES;
-use groundhog_sim::internal::words::count;
+use groundhog_core::plan::traffic::MAX_MESSAGES;
+use groundhog_core::words::count;
 
 /// A log has more lines than messages, and JSON has nested objects.
 const MAX_LINES: u64 = 2 * MAX_MESSAGES;

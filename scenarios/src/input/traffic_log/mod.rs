@@ -29,8 +29,9 @@ pub use period::Period;
 pub use time_format::TimeFormat;
 
 use crate::process::print::text;
-use groundhog_reports::internal::{input, one_line};
-use groundhog_sim::internal::plan::traffic::log::Log;
+use groundhog_core::plan::traffic::log::Log;
+use groundhog_reports::input;
+use groundhog_reports::text::one_line;
 use groundhog_sim::plan::Scenario;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -4,8 +4,8 @@ use super::arrivals::TimedRow;
 use super::remarks::MAX_LISTED;
 use super::times::{self, Form, HOUR_US, SECOND_US};
 use crate::input::logs::quoted;
-use groundhog_reports::internal::first_of;
-use groundhog_sim::internal::words::counted;
+use groundhog_core::words::counted;
+use groundhog_reports::format::first_of;
 use std::ops::Range;
 
 /// One row in this many, at each end of a log, can have a stray time.

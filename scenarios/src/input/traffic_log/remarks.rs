@@ -1,9 +1,9 @@
 //! What the reader of a traffic log has left out, changed or found doubtful.
 
 use super::times::SECOND_US;
-use groundhog_reports::internal::first_of;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::format::first_of;
 use std::ops::RangeInclusive;
 
 pub const MAX_LISTED: usize = 5;

@@ -3,8 +3,8 @@
 use super::arrivals::TimedRow;
 use super::remarks::{MAX_LISTED, Remarks};
 use super::times::{Form, MINUTE_US, SECOND_US};
-use groundhog_reports::internal::{first_of, simulated};
-use groundhog_sim::internal::plan::traffic::log::Resolution;
+use groundhog_core::plan::traffic::log::Resolution;
+use groundhog_reports::format::{first_of, simulated};
 use std::collections::BTreeSet;
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! Reads the times of a traffic log. Only their differences matter, so unlike `judge` it needs no time zone.
 
 use crate::input::logs::{keywords, spellings};
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::quantity::Unit;
 use jiff::Timestamp;
 use jiff::civil::{DateTime, Time};
 use jiff::tz::Offset;

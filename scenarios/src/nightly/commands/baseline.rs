@@ -21,10 +21,11 @@ use crate::runner::simulate::RunSettings;
 use crate::seed_list;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use groundhog_reports::internal::input::has_extension;
-use groundhog_reports::internal::{file_stem, write_files};
+use groundhog_core::words::counted;
+use groundhog_reports::folder::atomic_write::write_files;
+use groundhog_reports::format::file_stem;
+use groundhog_reports::input::has_extension;
 use groundhog_reports::{Exit, Failure, Measured, compare, exit, measured};
-use groundhog_sim::internal::words::counted;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

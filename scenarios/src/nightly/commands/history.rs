@@ -8,12 +8,14 @@ use crate::process::print::text;
 use crate::results::exit::print_answer;
 use crate::results::history_file::History;
 use clap::Args;
+use groundhog_core::words::{count, counted};
 use groundhog_reports::Exit;
-use groundhog_reports::internal::history::{
+use groundhog_reports::format::simulated;
+use groundhog_reports::history::{
     FailurePeriod, KnownPeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words, metric_label,
 };
-use groundhog_reports::internal::{labelled, simulated, table};
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_reports::text::labelled;
+use groundhog_reports::text::table::table;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -92,7 +94,7 @@ fn describe_failures(runs: &[NightlyRun], known: &[KnownPeriod<'_>], name: &str)
     // Nothing failed under this name. That is an answer for a known invariant, and an error otherwise.
     let others = match Vec::from_iter(failure_names(runs)).join(", ") {
         names if names.is_empty() => names,
-        names => format!(" The recorded failures are: {}.", groundhog_reports::internal::one_line(&names)),
+        names => format!(" The recorded failures are: {}.", groundhog_reports::text::one_line(&names)),
     };
     if crate::input::arguments::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`.{others}").into());

@@ -13,9 +13,9 @@ use crate::results::exit::print_with_statistics;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::options::{Jobs, check_seed_range};
 use clap::Args;
+use groundhog_core::words::counted;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, exit};
-use groundhog_sim::internal::words::counted;
 use groundhog_sim::protections;
 use std::sync::Mutex;
 

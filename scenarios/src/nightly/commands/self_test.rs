@@ -14,9 +14,9 @@ use crate::runner::campaign::signals;
 use crate::runner::options::{Jobs, check_seed_range};
 use crate::runner::self_test::{Case, SEARCH_SPACING, SelfTestConfig, check_all, failures};
 use clap::Args;
+use groundhog_core::words::counted;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, exit};
-use groundhog_sim::internal::words::counted;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ const WRAP_INDENT: usize = 13;
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, json, .. } = *arguments;
-    let all_bugs = groundhog_sim::internal::protections::bugs();
+    let all_bugs = groundhog_core::protections::bugs();
     let bugs = if arguments.bugs.is_empty() { &all_bugs } else { &arguments.bugs };
     let searches = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;

@@ -2,7 +2,7 @@
 
 use super::escape::escape;
 use super::text;
-use groundhog_reports::internal::worst_first;
+use groundhog_reports::failure::worst_first;
 use groundhog_reports::{Exit, Failure, Report};
 use std::fs::OpenOptions;
 use std::io::Write;

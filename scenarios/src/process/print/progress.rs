@@ -1,7 +1,7 @@
 //! Shows a progress bar on a terminal, or else logs one line per minute.
 
-use groundhog_reports::internal::duration;
-use groundhog_sim::internal::words::count;
+use groundhog_core::words::count;
+use groundhog_reports::format::duration;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use std::io::Write;
 use std::ops::Range;

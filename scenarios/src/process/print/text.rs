@@ -1,12 +1,14 @@
 //! Writes to standard output and standard error, and detects width and colour support.
 
-pub use groundhog_reports::internal::{first_of, wrapped};
+pub use groundhog_reports::format::first_of;
+pub use groundhog_reports::text::wrapped;
 
 use super::escape::escape;
 use crate::process::external::for_terminal;
 use clap::ValueEnum;
+use groundhog_core::untested;
+use groundhog_core::untested::Untested;
 use groundhog_reports::Exit;
-use groundhog_sim::internal::untested::{self, Untested};
 use serde::Serialize;
 use std::fmt::Display;
 use std::io::{IsTerminal, Write};

@@ -7,7 +7,7 @@ use super::Arguments;
 use super::pattern::StreamPattern;
 use crate::error::Result;
 use crate::process::print::text::first_of;
-use groundhog_sim::internal::ledger::observer::{Line, Subject};
+use groundhog_core::ledger::observer::{Line, Subject};
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};

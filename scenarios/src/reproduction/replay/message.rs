@@ -5,9 +5,9 @@ use crate::process::print::text::{self, first_of, wrapped};
 use crate::reproduction::run::failures_of_run;
 use crate::runner::simulate::{RunSettings, gather_from};
 use crate::words::glossary::meaning_of_failure;
-use groundhog_reports::internal::timeline::{MessageNames, MessageStory};
+use groundhog_core::metrics::record::{MessageLog, MessageRecord};
+use groundhog_reports::timeline::{MessageNames, MessageStory};
 use groundhog_reports::{Exit, exit};
-use groundhog_sim::internal::metrics::{MessageLog, MessageRecord};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{run_recorded, run_with_logs};
 

@@ -31,12 +31,14 @@ use crate::runner::simulate::{self, RunSettings};
 use crate::runner::timeline;
 use clap::Args;
 use filter::{Filter, Traffic};
-use groundhog_reports::internal::timeline::{Diagram, MessageNames, Until, picture};
-use groundhog_reports::internal::{SequenceDiagram, adjustment_lines, hex};
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::quantity::Unit;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::format::hex;
+use groundhog_reports::sections::adjusted::adjustment_lines;
+use groundhog_reports::sequence_diagram::SequenceDiagram;
+use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::quantity::Unit;
-use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::run_with_logs;
@@ -360,7 +362,7 @@ fn final_json_line(plan: &Plan, outcome: &Outcome) -> String {
         "events": outcome.events,
         "fingerprint": hex(&outcome.fingerprint),
         "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
-        "cut": outcome.cut.as_ref().map(groundhog_reports::internal::cut_id),
+        "cut": outcome.cut.as_ref().map(groundhog_reports::totals::cut_id),
     });
     let missed_entries = plan.missed_entries(outcome);
     if !missed_entries.is_empty() {

@@ -1,6 +1,6 @@
 //! Parses and matches the values of `--stream` and `--node`.
 
-use groundhog_sim::internal::ledger::observer::Subject;
+use groundhog_core::ledger::observer::Subject;
 use groundhog_sim::units::NodeId;
 use std::fmt;
 

@@ -6,8 +6,8 @@
 use super::filter::{Filter, stream_name};
 use crate::process::print::escape::escape;
 use crate::process::print::text;
-use groundhog_reports::internal::timeline::{MessageNames, Until, event_line, violation_lines};
-use groundhog_sim::internal::ledger::observer::{Line, Subject};
+use groundhog_core::ledger::observer::{Line, Subject};
+use groundhog_reports::timeline::{MessageNames, Until, event_line, violation_lines};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::VecDeque;
@@ -163,7 +163,7 @@ impl Printer {
         if !self.json && hidden_events >= min_gap {
             self.write(&format!(
                 "... {} not shown\n",
-                groundhog_sim::internal::words::counted(hidden_events, "event")
+                groundhog_core::words::counted(hidden_events, "event")
             ));
         }
     }

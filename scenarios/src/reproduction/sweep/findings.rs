@@ -14,10 +14,10 @@ use crate::runner::explanation::{Explanation, describe_violation};
 use crate::runner::failures::{ShrinkResult, add_other_violations};
 use crate::runner::shrinking::shrink;
 use crate::runner::simulate::{RunSettings, simulate};
-use groundhog_reports::internal::write_files;
+use groundhog_core::explore::sweep::history::{Example, Findings};
+use groundhog_core::words::counted;
+use groundhog_reports::folder::atomic_write::write_files;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::explore::sweep::history::{Example, Findings};
-use groundhog_sim::internal::words::counted;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 
@@ -77,9 +77,7 @@ impl Sweep<'_> {
     /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
     fn findings<'a>(&self, state: &'a SweepState, problems: &'a Findings) -> Vec<Finding<'a>> {
         let mut locations = Vec::new();
-        for invariant in
-            groundhog_sim::internal::protections::invariants().iter().map(|invariant| invariant.id)
-        {
+        for invariant in groundhog_core::protections::invariants().iter().map(|invariant| invariant.id) {
             let without_crash = state.survey.broken.iter().find(|violation| violation.invariant == invariant);
             if let Some(violation) = without_crash {
                 locations.push((invariant, Location::Plan(violation)));

@@ -4,8 +4,8 @@
 
 use super::Arguments;
 use crate::process::external;
-use groundhog_sim::internal::explore::sweep::{Settings, Tally};
-use groundhog_sim::internal::untested::Tested;
+use groundhog_core::explore::sweep::{Settings, Tally};
+use groundhog_core::untested::Tested;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::NodeId;
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> 
         hash.update(format!("{length} {}", since_epoch.as_nanos()));
     }
     hash.update(env!("CARGO_PKG_VERSION"));
-    format!("sweep-{}.journal", groundhog_reports::internal::hex(&hash.finalize()[..8]))
+    format!("sweep-{}.journal", groundhog_reports::format::hex(&hash.finalize()[..8]))
 }
 
 /// Opens or creates a journal, and returns the finished parts. A torn last line is removed.

@@ -9,11 +9,11 @@ use crate::process::print::text;
 use crate::results::exit::{WriteErrors, print_with_statistics};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
+use groundhog_core::explore::sweep::SweepError;
+use groundhog_core::explore::sweep::history::Example;
+use groundhog_core::untested::Caller;
+use groundhog_core::words::{count, counted};
 use groundhog_reports::{Exit, Failure, exit};
-use groundhog_sim::internal::explore::sweep::SweepError;
-use groundhog_sim::internal::explore::sweep::history::Example;
-use groundhog_sim::internal::untested::Caller;
-use groundhog_sim::internal::words::{count, counted};
 
 impl Sweep<'_> {
     /// Writes the failing plans, prints the result and returns the verdict. `reason` is set if the sweep was

@@ -3,10 +3,12 @@
 use super::{Sweep, SweepState};
 use crate::process::invocation::elapsed;
 use crate::process::print::text;
-use groundhog_reports::internal::{adjustment_lines, labelled, real};
+use groundhog_core::explore::sweep::exemptions;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::format::real;
+use groundhog_reports::sections::adjusted::adjustment_lines;
+use groundhog_reports::text::labelled;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::explore::sweep::exemptions;
-use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::units::SimTime;
 
 /// The width of the label column, including its indent.

@@ -5,13 +5,16 @@
 
 use super::{Aggregate, BY_EXPERIMENT, Measurement, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
+use groundhog_core::metrics::capacity::{RECOVERY, UTILISATION};
+use groundhog_core::metrics::effects::experiment::Removal;
+use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
+use groundhog_core::metrics::estimate::Estimate;
+use groundhog_core::metrics::measurements::{Measurements, Throughput};
+use groundhog_core::metrics::stored;
+use groundhog_core::outcome::account::{Loss, Period, Share};
+use groundhog_core::plan::traffic::log::SENDING_NODES;
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
-use groundhog_sim::internal::metrics::{
-    EFFECT_PREFIX, Estimate, Loss, Measurements, Period, RECOVERY, Removal, Share, Throughput, UTILISATION,
-    stored,
-};
-use groundhog_sim::internal::plan::traffic::log::SENDING_NODES;
 use groundhog_sim::metrics::{BACKLOG, MAIL_CLASS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
 use std::collections::BTreeMap;
 
@@ -371,7 +374,7 @@ mod tests {
         // 4 of 10 messages are undelivered. A requirement on a metric that only an instrument measures must
         // be an error, rather than hold because the metric counts as 0.
         let account =
-            groundhog_sim::internal::metrics::MessageAccount::of_counts(10, &[("lost", 4)].into(), |_| None);
+            groundhog_core::outcome::account::MessageAccount::of_counts(10, &[("lost", 4)].into(), |_| None);
         let totals = Totals { seeds: 1, intended: 10, dispatched: 6, account, ..Totals::new("direct") };
         let metrics = Metrics::of(&totals);
         let check = |text| crate::requirements::requirement::Requirement::parse(text)?.resolve(&[&metrics]);

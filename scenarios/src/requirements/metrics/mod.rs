@@ -6,10 +6,14 @@
 mod flatten;
 mod percentiles;
 
+use groundhog_core::metrics::by_node::NodeLoads;
+use groundhog_core::metrics::capacity::fault_size::FaultSize;
+use groundhog_core::metrics::effects::experiment::Removal;
+use groundhog_core::metrics::effects::summary::FaultEffect;
+use groundhog_core::metrics::measurements::Footprint;
+use groundhog_core::outcome::account::{MessageAccount, Period};
+use groundhog_core::protection::limit::LimitRefusal;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::metrics::NodeLoads;
-use groundhog_sim::internal::metrics::{FaultEffect, FaultSize, Footprint, MessageAccount, Period, Removal};
-use groundhog_sim::internal::protection::LimitRefusal;
 use groundhog_sim::metrics::FOOTPRINT;
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::protection::Limit;

@@ -1,8 +1,8 @@
 //! Latency percentiles as metrics. A message that was never delivered counts as infinitely late.
 
 use super::{Aggregate, Measurement, Metric, Metrics, metric_name};
-use groundhog_sim::internal::latency::{LADDER, Latency, MAXIMUM, allowed, nearest_rank};
-use groundhog_sim::internal::metrics::{Period, Share};
+use groundhog_core::latency::{LADDER, Latency, MAXIMUM, allowed, nearest_rank};
+use groundhog_core::outcome::account::{Period, Share};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ use super::tally::{RunSummary, Tally};
 use super::{Campaign, Repeat, has_first_violation, signals};
 use crate::process::clock::Instant;
 use crate::runner::triage::{Judgement, Novelty, Triage};
-use groundhog_reports::internal::requirement::Standing;
+use groundhog_reports::requirement::Standing;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::plan::Plan;
 use std::any::Any;

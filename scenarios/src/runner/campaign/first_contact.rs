@@ -6,8 +6,8 @@ use super::tally::Tally;
 use crate::input::targets::Source;
 use crate::process::print::text;
 use crate::runner::simulate::run_options;
+use groundhog_exec::{RefusedContact, try_first_contact};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::external::{RefusedContact, try_first_contact};
 use std::sync::Mutex;
 
 impl Campaign {

@@ -7,7 +7,7 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Requirement;
 use crate::runner::recording::Recording;
 use groundhog_reports::Totals;
-use groundhog_reports::internal::requirement::Standing;
+use groundhog_reports::requirement::Standing;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};

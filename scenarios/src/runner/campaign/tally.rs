@@ -12,7 +12,7 @@ use crate::requirements::requirement::Requirement;
 use crate::requirements::scope::{self, ScopedMetric, ScopedTotal};
 use crate::runner::recording::Recording;
 use crate::runner::triage::Judgement;
-use groundhog_reports::internal::requirement::Standing;
+use groundhog_reports::requirement::Standing;
 use groundhog_reports::{Cause, Failure, Totals};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;

@@ -18,10 +18,10 @@ use crate::runner::recording::{Recording, simulate_or_record};
 use crate::runner::self_test::SEEDS_FOR_RAREST_BUG;
 use crate::runner::simulate::RunSettings;
 use crate::runner::triage::{Judgement, Triage};
-use groundhog_reports::internal::file_stem;
+use groundhog_core::explore::{SCHEDULE_SEEDS, schedule_seeds};
+use groundhog_core::words::counted;
+use groundhog_reports::format::file_stem;
 use groundhog_reports::{Exit, Failure, Part, exit};
-use groundhog_sim::internal::explore::{SCHEDULE_SEEDS, schedule_seeds};
-use groundhog_sim::internal::words::counted;
 use groundhog_sim::plan::Plan;
 use std::sync::atomic::Ordering;
 

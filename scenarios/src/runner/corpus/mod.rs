@@ -11,8 +11,9 @@ use crate::error::{Result, error_with_path};
 use crate::input::plan_file::parse_plan;
 use crate::process::output_file::check_replaceable;
 use crate::process::registration::{self, REGISTERED};
-use groundhog_reports::internal::input::{FileKind, has_extension, without_gz};
-use groundhog_reports::internal::{file_stem, write_files};
+use groundhog_reports::folder::atomic_write::write_files;
+use groundhog_reports::format::file_stem;
+use groundhog_reports::input::{FileKind, has_extension, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use std::path::{Path, PathBuf};
 
@@ -103,7 +104,7 @@ fn parse_case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<Regres
         Err(format!("{}: {problem}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
     let Some(invariant) = plan.shows.clone() else { return invalid("the field `shows` is missing") };
-    if groundhog_sim::internal::protections::invariants().iter().all(|known| known.id != invariant) {
+    if groundhog_core::protections::invariants().iter().all(|known| known.id != invariant) {
         return invalid(&format!("`shows` has the unknown invariant {invariant:?}"));
     }
     if plan.actions.is_empty() {

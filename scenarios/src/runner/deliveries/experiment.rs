@@ -8,7 +8,7 @@ use crate::input::targets::reordered;
 use crate::process::clock::Instant;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::{RunSettings, simulate_unchecked};
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_core::words::{count, counted};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use serde_json::Value;

@@ -15,7 +15,7 @@ pub use times::Times;
 
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::simulate::RunSettings;
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use std::sync::Mutex;

@@ -3,9 +3,9 @@
 use super::{Comparison, Finding};
 use crate::runner::campaign::check::OlderBuild;
 use crate::words::glossary::is_cause_of_loss;
-use groundhog_reports::internal::file_stem;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::format::file_stem;
 use groundhog_reports::{Exit, Failure, Part};
-use groundhog_sim::internal::words::{count, counted};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;

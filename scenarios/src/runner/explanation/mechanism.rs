@@ -40,11 +40,7 @@ const RULES: &[(&str, &str)] = &[
 
 fn mechanism_invariants() -> Vec<&'static str> {
     let is_mechanism = |about: &About| about.kind == InvariantKind::Mechanism;
-    groundhog_sim::internal::protections::invariants()
-        .into_iter()
-        .filter(is_mechanism)
-        .map(|about| about.id)
-        .collect()
+    groundhog_core::protections::invariants().into_iter().filter(is_mechanism).map(|about| about.id).collect()
 }
 
 /// Whether each of `invariants` is a mechanism invariant.

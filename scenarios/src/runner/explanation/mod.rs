@@ -16,11 +16,11 @@ use crate::runner::diagnosis;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::{Explained, RunSettings, gather_from, simulate};
 use crate::runner::timeline;
+use groundhog_core::explore::shrink::Hints;
+use groundhog_core::ledger::observer::Line;
+use groundhog_exec::{Diagnosis, Investigation, SmallCases};
 use groundhog_reports::Failure;
-use groundhog_reports::internal::timeline::{Diagram, Timeline, Until};
-use groundhog_sim::internal::explore::shrink::Hints;
-use groundhog_sim::internal::external::{Diagnosis, Investigation, SmallCases};
-use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Plan};
@@ -383,7 +383,7 @@ pub fn add_findings(
 
 /// The rank of an invariant. The most severe has the lowest.
 pub fn severity(invariant: &str) -> Option<usize> {
-    groundhog_sim::internal::protections::invariants().iter().position(|known| known.id == invariant)
+    groundhog_core::protections::invariants().iter().position(|known| known.id == invariant)
 }
 
 /// The violation's message, with its node and time unless it already mentions them.

@@ -1,6 +1,6 @@
 //! Lists the settings of a plan that differ from its protection's defaults.
 
-use groundhog_sim::internal::plan::Notation;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::plan::Plan;
 use serde_json::{Map, Value};
 

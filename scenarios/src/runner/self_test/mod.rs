@@ -17,10 +17,10 @@ use crate::process::invocation::command;
 use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
 use crate::runner::triage::{Judgement, Triage};
+use groundhog_core::explore::shrink::{ShrinkError, Size};
+use groundhog_core::protections::detected_by;
+use groundhog_core::world::options::POLL_BUDGET;
 use groundhog_engine::bugs::Bug;
-use groundhog_sim::internal::explore::shrink::{ShrinkError, Size};
-use groundhog_sim::internal::protections::detected_by;
-use groundhog_sim::internal::run::POLL_BUDGET;
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Crypto, Plan};
@@ -356,7 +356,7 @@ fn add_minimal_case(
     match shrinking::shrink(plan, case.outcome.invariant, Some(fingerprint), &budget, config.on_forced_exit) {
         Ok(minimal) => {
             if let Some(folder) = config.out {
-                let file = folder.join(format!("{}.json", groundhog_reports::internal::file_stem(case.bug)));
+                let file = folder.join(format!("{}.json", groundhog_reports::format::file_stem(case.bug)));
                 minimal.write(&file, minimal.explain().as_ref())?;
             }
             case.shrunk = Some(Shrunk {

@@ -9,9 +9,9 @@ use crate::process::print::progress::Progress;
 use crate::process::print::text;
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
+use groundhog_core::protections::detected_by;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::protections::detected_by;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::{RunSettings, run_options, simulate};
-use groundhog_sim::internal::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
+use groundhog_core::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::Plan;

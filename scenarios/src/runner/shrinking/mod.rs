@@ -1,7 +1,7 @@
 //! Shrinks a failing plan within a time limit. At the deadline or on Ctrl-C, the result is the smallest plan
 //! so far.
 //!
-//! The search itself is in `groundhog_sim::internal::explore::shrink`. It proposes candidates, and `CandidateRunner`
+//! The search itself is in `groundhog_core::explore::shrink`. It proposes candidates, and `CandidateRunner`
 //! runs them.
 
 mod candidates;
@@ -18,8 +18,8 @@ use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
 use crate::runner::recording::Recording;
 use crate::runner::simulate::RunSettings;
+use groundhog_core::explore::shrink::{self as search, ShrinkError, Shrunk, Size};
 use groundhog_reports::Failure;
-use groundhog_sim::internal::explore::shrink::{self as search, ShrinkError, Shrunk, Size};
 use groundhog_sim::plan::Plan;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -5,11 +5,11 @@ use crate::process::print::text;
 use crate::runner::explanation::{Explanation, TEXT_COLUMNS, describe_violation};
 use crate::runner::external_shrinking::Reproduction;
 use crate::runner::simulate::RunSettings;
+use groundhog_core::explore::shrink::{Shrunk, Size};
+use groundhog_core::words::counted;
 use groundhog_reports::ReportError;
-use groundhog_reports::internal::timeline::picture;
-use groundhog_reports::internal::write_files;
-use groundhog_sim::internal::explore::shrink::{Shrunk, Size};
-use groundhog_sim::internal::words::counted;
+use groundhog_reports::folder::atomic_write::write_files;
+use groundhog_reports::timeline::picture;
 use std::path::Path;
 use std::time::Duration;
 

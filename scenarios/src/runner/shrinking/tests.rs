@@ -2,7 +2,7 @@
 
 use super::{Budget, CandidateRunner, Criterion, ShrunkPlan, shrink};
 use crate::process::clock::Instant;
-use groundhog_sim::internal::explore::shrink::{OutOfTime, Runner, ShrinkError};
+use groundhog_core::explore::shrink::{OutOfTime, Runner, ShrinkError};
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::protections::streams::benchmark_plans;
 use std::sync::Arc;

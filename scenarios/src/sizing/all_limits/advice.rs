@@ -5,7 +5,7 @@ use crate::sizing::limit::{
     BACKLOG, DEFERRED, DISK, DORMANT_PEERS, FLOOR, INBOX_SHARE, INTRODUCTION_BURST, PEER_AGE, PEERS, POOL,
     SELF_SHARE, SLOTS, STORE_BUDGET, STREAMS, SizedLimit, find, find_mut, rounded_up,
 };
-use groundhog_sim::internal::world::disk::file_space_bytes;
+use groundhog_core::world::disk::file_space_bytes;
 use groundhog_sim::plan::Scenario;
 
 /// The budget for the two tables of streams, for each stream of their capacity, as in production.

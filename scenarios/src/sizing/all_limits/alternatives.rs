@@ -2,12 +2,12 @@
 
 use super::study::{Stop, Study};
 use super::{advice, refill};
+use crate::input::streams_keys;
 use crate::sizing::experiment::{assignment, max_value};
 use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, find_mut};
 use crate::sizing::runs::Runner;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::streams::RELAYS;
-use groundhog_sim::internal::words::count;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::words::count;
 use groundhog_sim::protection::Usage;
 use serde::Serialize;
 
@@ -33,7 +33,7 @@ impl Study<'_> {
 
     /// Every slot has a floor, but only the relays use theirs. The highest floor that leaves enough for the pool.
     fn lower_floor(&self) -> Option<(Vec<SizedLimit>, String)> {
-        let relays = max_value(&self.scenario, RELAYS.relays.path).unsigned_abs();
+        let relays = max_value(&self.scenario, streams_keys::RELAYS).unsigned_abs();
         let is_short = |path| find(&self.limits, path).filter(|limit| relays > 0 && limit.is_held_back());
         let old_floor = is_short(FLOOR)?.present?;
         let old_pool = is_short(POOL)?.present?;

@@ -8,7 +8,8 @@ use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
 use crate::sizing::limit::{SLOTS, SizedLimit, find};
 use crate::sizing::objections::fault_name;
-use groundhog_reports::internal::{adjustment_lines, measurement};
+use groundhog_reports::format::measurement;
+use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::protection::Usage;
 

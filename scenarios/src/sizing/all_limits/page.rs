@@ -6,10 +6,10 @@ use super::study::Runs;
 use crate::sizing::levels::History;
 use crate::sizing::limit::{SizedLimit, find};
 use crate::sizing::rise::elapsed;
-use groundhog_reports::internal::sizing::{TableReport, TimeChart};
-use groundhog_reports::internal::{duration, measurement};
-use groundhog_sim::internal::plan::traffic::log::Log;
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_core::plan::traffic::log::Log;
+use groundhog_core::words::{count, counted};
+use groundhog_reports::format::{duration, measurement};
+use groundhog_reports::sizing::{TableReport, TimeChart};
 use groundhog_sim::plan::Scenario;
 
 /// A limit has a chart if the load uses this share of it, or if it is the tightest one with a time series.

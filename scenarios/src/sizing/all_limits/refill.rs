@@ -3,10 +3,10 @@
 use super::excerpt::{stream_count, stream_of};
 use crate::sizing::experiment::key_of;
 use crate::sizing::limit::with_headroom;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::traffic::log::Row;
-use groundhog_sim::internal::protection::Tokens;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::traffic::log::Row;
+use groundhog_core::protection::limit::Tokens;
 
 /// The tokens that a message takes, by the size that its log gives it.
 pub fn cost(tokens: Tokens, load: &Load<'_>) -> impl Fn(Option<u32>) -> f64 + use<> {

@@ -5,7 +5,7 @@ use super::study::{Runs, Study};
 use crate::input::steady_state::cycle_after_script;
 use crate::sizing::limit::{DISK, FLOOR, HEADROOM_PERCENT, STREAMS, SizedLimit, find, with_headroom};
 use crate::sizing::rise::elapsed;
-use groundhog_sim::internal::words::{count, counted};
+use groundhog_core::words::{count, counted};
 use groundhog_sim::protection::Usage;
 
 impl Study<'_> {

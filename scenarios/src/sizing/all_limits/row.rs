@@ -1,7 +1,7 @@
 //! One row of the table of limits.
 
 use crate::sizing::limit::SizedLimit;
-use groundhog_sim::internal::words::count;
+use groundhog_core::words::count;
 use groundhog_sim::protection::Usage;
 use serde::Serialize;
 

@@ -10,6 +10,7 @@ use crate::input::scenario_file::Setting;
 use crate::input::scenario_file::question::Question;
 use crate::input::short_runs;
 use crate::input::steady_state::{self, cannot_be_diluted, has_script};
+use crate::input::streams_keys;
 use crate::input::targets::{Source, Target};
 use crate::process::invocation::current_command_line;
 use crate::requirements::column::Unit;
@@ -27,12 +28,11 @@ use crate::sizing::sampling::Randomness;
 use crate::sizing::sequential::{LARGE_RUN_MESSAGES, Variation};
 use crate::sizing::trials::ran_to_end;
 use crate::sizing::{Arguments, rise};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::traffic::log::scaled;
+use groundhog_core::protection::limit::{Content, Driver};
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::RELAYS;
-use groundhog_sim::internal::plan::traffic::log::scaled;
-use groundhog_sim::internal::protection::{Content, Driver};
 use groundhog_sim::plan::{Adjustment, Plan, Scenario};
 use groundhog_sim::protection::Usage;
 use std::ops::Range;
@@ -187,9 +187,9 @@ impl<'a> Study<'a> {
         self.has_flood |= variant::has_floods(plan);
         self.has_faults |= variant::has_faults(plan);
         let adds_relays =
-            |adjusted: &Adjustment| adjusted.key == RELAYS.relays.path && adjusted.requested == 0;
+            |adjusted: &Adjustment| adjusted.key == streams_keys::RELAYS && adjusted.requested == 0;
         if plan.adjustments().iter().any(adds_relays) {
-            self.mark_invented(Driver::Relays, RELAYS.relays.path);
+            self.mark_invented(Driver::Relays, streams_keys::RELAYS);
         }
     }
 

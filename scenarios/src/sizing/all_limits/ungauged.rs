@@ -6,7 +6,7 @@ use super::variant::Variant;
 use crate::requirements::metrics::Metrics;
 use crate::sizing::limit::{PEERS, SizedLimit, find, with_headroom};
 use crate::sizing::runs::Runner;
-use groundhog_sim::internal::plan::traffic::log::scaled;
+use groundhog_core::plan::traffic::log::scaled;
 use groundhog_sim::protection::Usage;
 use std::ops::Range;
 

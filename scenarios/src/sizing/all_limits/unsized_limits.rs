@@ -2,13 +2,13 @@
 
 use super::advice::own_shares;
 use super::study::Study;
+use crate::input::streams_keys;
 use crate::sizing::limit::{FLOOR, POOL, SLOTS, STREAMS, SizedLimit, find, with_headroom};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::traffic::log::Resolution;
+use groundhog_core::words::count;
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::RELAYS;
-use groundhog_sim::internal::plan::traffic::log::Resolution;
-use groundhog_sim::internal::words::count;
 
 const MORE_RECEIVERS: &str = "spread the load over more receivers, and size one with a lower traffic.scale";
 
@@ -29,7 +29,7 @@ impl Study<'_> {
     }
 
     pub fn unknown_connections(&self) -> Option<String> {
-        if self.limits.iter().all(|limit| limit.missing_key != Some(RELAYS.relays.path)) {
+        if self.limits.iter().all(|limit| limit.missing_key != Some(streams_keys::RELAYS)) {
             return None;
         }
         let peers = Load::of(&self.scenario).senders() as u64 + u64::from(self.scenario.nodes);
@@ -42,7 +42,7 @@ impl Study<'_> {
         Some(format!(
             "the receiver has too few slots for all senders, so the use of slots, floors and the pool is unknown; {direct} \
              set {} to the number of connections that they share",
-            RELAYS.relays.path
+            streams_keys::RELAYS
         ))
     }
 

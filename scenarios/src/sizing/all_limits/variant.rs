@@ -1,6 +1,6 @@
 //! Removes floods and faults from a plan, because either can hide what the honest load needs.
 
-use groundhog_sim::internal::plan::ClockPlan;
+use groundhog_core::plan::hardware::ClockPlan;
 use groundhog_sim::plan::{Action, Plan};
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -13,9 +13,9 @@ use super::{assumptions, bottleneck, objections};
 use crate::input::steady_state::{Lengths, duration_for_shares_ms, has_script};
 use crate::requirements::requirement::Check;
 use crate::sizing::search::{Boundary, Finding, Phase, Support};
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::words::counted;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::words::counted;
 use partial::SoFar;
 use serde::Serialize;
 

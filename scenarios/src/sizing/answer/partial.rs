@@ -4,7 +4,7 @@ use super::Analysis;
 use crate::requirements::requirement::Check;
 use crate::sizing::objections;
 use crate::sizing::search::{Boundary, Finding};
-use groundhog_sim::internal::words::counted;
+use groundhog_core::words::counted;
 
 /// The state of a stopped search that had found a passing and a failing value.
 #[derive(Clone, Copy)]

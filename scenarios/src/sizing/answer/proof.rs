@@ -6,9 +6,9 @@ use crate::requirements::requirement::can_bind;
 use crate::sizing::confirmation::has_traffic;
 use crate::sizing::experiment::assignments;
 use crate::sizing::trials::Trial;
-use groundhog_reports::internal::simulated;
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::words::counted;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::words::counted;
+use groundhog_reports::format::simulated;
 
 impl Analysis<'_> {
     /// Describes the long runs of the `values` that the answer vouches for. `None` without an answer.

@@ -8,8 +8,8 @@ use crate::sizing::confirmation::has_flat_traffic;
 use crate::sizing::experiment::assignments;
 use crate::sizing::search::Boundary;
 use crate::sizing::trials::Trial;
-use groundhog_sim::internal::metrics::ClassLoad;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
+use groundhog_core::metrics::by_node::ClassLoad;
+use groundhog_core::plan::keys::TRAFFIC;
 
 impl Analysis<'_> {
     /// States the highest load, the messages that give way beyond it, and the change that helps most.

@@ -3,10 +3,10 @@
 //! Scenarios store every value as an integer, including decimals and keywords.
 
 use crate::input::scenario_file::Setting;
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::plan::traffic::{FLOW_KEYS, Flow};
-use groundhog_sim::internal::quantity::Unit;
-use groundhog_sim::internal::words::count;
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::plan::traffic::{FLOW_KEYS, Flow};
+use groundhog_core::quantity::Unit;
+use groundhog_core::words::count;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 
 /// The only numeric key outside any section.

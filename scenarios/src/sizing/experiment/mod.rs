@@ -23,8 +23,8 @@ use crate::requirements::column::Selector;
 use crate::requirements::requirement::Requirement;
 use crate::runner::options::{PlanOptions, check_seed_range};
 use crate::sizing::search::{Options, PRECISION_PERCENT, Phase};
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::program::GUARANTEE;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::keys::program::GUARANTEE;
 use groundhog_sim::plan::{Adjustment, Draw, Plan, Scenario};
 use groundhog_sim::program::REFUSED_NEW;
 

@@ -7,7 +7,7 @@ use crate::input::targets;
 use crate::process::invocation::subcommands;
 use crate::sizing::Arguments;
 use crate::words::spelling::nearest;
-use groundhog_reports::internal::input::{FileKind, has_extension};
+use groundhog_reports::input::{FileKind, has_extension};
 use std::path::Path;
 
 /// The options of the command line, with the scenario's `[question]` as their defaults.

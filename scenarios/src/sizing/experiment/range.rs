@@ -5,9 +5,9 @@ use crate::error::Result;
 use crate::input::axis::Axis;
 use crate::input::scenario_file::Setting;
 use crate::sizing::Arguments;
-use groundhog_sim::internal::plan::Notation;
-use groundhog_sim::internal::protection::Zero;
-use groundhog_sim::internal::quantity::Unit;
+use groundhog_core::plan::notation::Notation;
+use groundhog_core::protection::limit::Zero;
+use groundhog_core::quantity::Unit;
 use groundhog_sim::protection::Protected;
 use groundhog_sim::protections;
 

@@ -54,7 +54,7 @@ impl Refusals {
 /// The metrics of runs that have these total `refusals`.
 fn metrics(seeds: u64, messages: f64, refusals: u64) -> Metrics {
     let intended = seeds * messages as u64;
-    let account = groundhog_sim::internal::metrics::MessageAccount::of_counts(
+    let account = groundhog_core::outcome::account::MessageAccount::of_counts(
         intended,
         &[("refused", refusals)].into(),
         |_| None,

@@ -11,7 +11,7 @@ use crate::input::steady_state::{Lengths, cannot_be_diluted, has_script};
 use crate::sizing::long_run::Length;
 use crate::sizing::search::Phase;
 use crate::sizing::sequential::Goal;
-use groundhog_sim::internal::plan::cycles::Load;
+use groundhog_core::plan::cycles::Load;
 
 impl Simulation<'_> {
     /// Whether `value`, which has passed its long run, fails over a shorter time. If so, later trials have the length

@@ -7,8 +7,8 @@
 use super::{SearchTrials, Trial};
 use crate::requirements::requirement::{Check, can_bind};
 use crate::sizing::search::Boundary;
+use groundhog_core::plan::cycles::Load;
 use groundhog_sim::figures::LimitUse;
-use groundhog_sim::internal::plan::cycles::Load;
 
 /// The hardest value that is expected to pass.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use crate::input::steady_state;
 use crate::sizing::long_run::{self, Length};
 use crate::sizing::search::Phase;
 use crate::sizing::sequential::Goal;
-use groundhog_sim::internal::plan::series::Series;
-use groundhog_sim::internal::words::count;
+use groundhog_core::plan::series::Series;
+use groundhog_core::words::count;
 
 /// The factor between two lengths that are tried.
 const LENGTH_STEP: f64 = 4.0;

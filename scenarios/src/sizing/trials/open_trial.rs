@@ -6,6 +6,7 @@ use crate::error::Result;
 use crate::input::scenario_file::Setting;
 use crate::input::steady_state;
 use crate::input::steady_state::has_script;
+use crate::input::streams_keys;
 use crate::input::targets::Target;
 use crate::process::invocation::passed_options;
 use crate::requirements::metrics::Metrics;
@@ -21,10 +22,9 @@ use crate::sizing::sampling::Randomness;
 use crate::sizing::search::Phase;
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAJORITY_SEEDS, SeedRange, Standing, Workload};
 use crate::sizing::{confirmation, early_end};
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::TRAFFIC;
-use groundhog_sim::internal::plan::keys::streams::MAIL;
-use groundhog_sim::internal::plan::series::Series;
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_core::plan::series::Series;
 
 /// The metrics that are meaningful for an overloaded system. An overloaded trial can pass only if every
 /// requirement is on one of these.
@@ -159,7 +159,8 @@ impl OpenTrial {
         if confirmation::has_traffic(load.scenario()) {
             load.value(&TRAFFIC.warmup_ms) + load.value(&TRAFFIC.duration_ms)
         } else {
-            load.value(&MAIL.lost_for_days)
+            streams_keys::find(load.scenario(), streams_keys::MAIL_LOST_FOR_DAYS)
+                .map_or(1.0, |days| load.value(days))
         }
     }
 

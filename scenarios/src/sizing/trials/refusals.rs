@@ -5,7 +5,7 @@ use crate::input::invented_senders;
 use crate::sizing::experiment::{NarrowedRange, Values, furthest};
 use crate::sizing::objections;
 use crate::sizing::search::Phase;
-use groundhog_reports::internal::adjustment_lines;
+use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_sim::plan::Adjustment;
 
 impl Simulation<'_> {

@@ -19,10 +19,10 @@ use crate::sizing::runs::{Runner, out_of_time_failure};
 use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, Support, WorstCase};
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
 use crate::sizing::{bottleneck, early_end, long_run};
-use groundhog_reports::internal::simulated;
+use groundhog_core::metrics::capacity::tolerance::Tolerance;
+use groundhog_core::plan::cycles::Load;
+use groundhog_reports::format::simulated;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::metrics::Tolerance;
-use groundhog_sim::internal::plan::cycles::Load;
 use std::ops::Range;
 
 /// The maximum number of seeds that one trial runs at once. Their results stay in memory until all have ended.

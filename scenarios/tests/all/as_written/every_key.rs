@@ -3,7 +3,7 @@
 use super::{NOT_APPLIED, list, scenario};
 use crate::common::folder::Folder;
 use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout, stdout_json};
-use groundhog_sim::internal::plan::Notation;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::plan::Key;
 use groundhog_sim::protections;
 use rand::{RngExt, SeedableRng};

@@ -1,7 +1,7 @@
 //! An addition that asks for nothing new changes neither the links nor the measurements of a random scenario.
 
 use super::scenario;
-use groundhog_sim::internal::plan::Notation;
+use groundhog_core::plan::notation::Notation;
 use groundhog_sim::protections;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};

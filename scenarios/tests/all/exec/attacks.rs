@@ -178,7 +178,7 @@ fn a_program_whose_own_numbers_wrap_is_stopped_after_half_of_the_range() {
 
 #[test]
 fn attacks_that_need_a_declaration_are_described_as_conditional() {
-    let protection = groundhog_sim::internal::external::protection();
+    let protection = groundhog_exec::protection();
     for (action, declaration) in [
         (serde_json::json!({ "do": "forge", "to": 1, "ahead": 0 }), "authenticates"),
         (serde_json::json!({ "do": "retry", "to": 1, "after_us": 5 }), "retries"),

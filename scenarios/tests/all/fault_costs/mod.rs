@@ -6,8 +6,8 @@ mod messages_csv;
 mod output;
 mod small_plans;
 
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::metrics::FaultEffect;
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::metrics::effects::summary::FaultEffect;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};

@@ -6,9 +6,9 @@
 
 use super::{ACTED_ONCE, assert_violates};
 use bytes::Bytes;
-use groundhog_reports::internal::tested;
+use groundhog_core::untested::{Caller, sentence};
+use groundhog_reports::totals::tested;
 use groundhog_scenarios::SimTest;
-use groundhog_sim::internal::untested::{Caller, sentence};
 use groundhog_sim::program::Abilities;
 use groundhog_sim::program::prelude::*;
 use serde_json::{Value, json};

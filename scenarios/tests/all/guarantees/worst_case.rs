@@ -1,7 +1,7 @@
 //! A survey reports the shortest memory of a cache, whichever ways of forgetting it combines.
 
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::program::Survey;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::program::survey::Survey;
 use groundhog_sim::plan::{Scenario, generate};
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;

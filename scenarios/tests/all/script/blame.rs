@@ -2,7 +2,7 @@
 
 use super::Scripted;
 use crate::common::{exit, single_spaced, stdout};
-use groundhog_sim::internal::plan::Dice;
+use groundhog_core::plan::dice::Dice;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run_recorded};
 use groundhog_sim::units::MessageId;

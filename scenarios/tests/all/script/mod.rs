@@ -19,7 +19,7 @@ mod scopes;
 mod stages;
 
 use crate::common::{assert_exit, exit, groundhog_in, single_spaced, stdout_json};
-use groundhog_sim::internal::plan::{FaultKind, When};
+use groundhog_core::plan::fault::{FaultKind, When};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunOptions, run};
 use std::process::Output;

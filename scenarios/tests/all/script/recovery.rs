@@ -2,7 +2,7 @@
 
 use super::Scripted;
 use crate::common::exit;
-use groundhog_sim::internal::ledger::observer::Line;
+use groundhog_core::ledger::observer::Line;
 use groundhog_sim::ledger::event::Event;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::NodeId;

@@ -2,8 +2,8 @@
 
 use super::{SEND, Scripted};
 use crate::common::{exit, single_spaced, stdout};
-use groundhog_sim::internal::plan::Dice;
-use groundhog_sim::internal::quantity::parse_duration;
+use groundhog_core::plan::dice::Dice;
+use groundhog_core::quantity::parse_duration;
 use regex_lite::Regex;
 use serde_json::Value;
 use std::collections::BTreeMap;

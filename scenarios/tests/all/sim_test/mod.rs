@@ -6,8 +6,8 @@
 
 pub mod tutorial;
 
+use groundhog_core::ledger::observer::Line;
 use groundhog_scenarios::SimTest;
-use groundhog_sim::internal::ledger::observer::Line;
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::run::{RunOptions, run, run_with_logs};
 use std::process::Command;

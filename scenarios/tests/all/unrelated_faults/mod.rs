@@ -13,10 +13,11 @@
 mod variants;
 
 use crate::common::groundhog;
+use groundhog_core::ledger::observer::Line;
+use groundhog_core::plan::fault::disk::DiskFault;
+use groundhog_core::plan::fault::{Fault, FaultKind};
+use groundhog_core::protections::detected_by;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
-use groundhog_sim::internal::ledger::observer::Line;
-use groundhog_sim::internal::plan::{DiskFault, Fault, FaultKind};
-use groundhog_sim::internal::protections::detected_by;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Crypto, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;

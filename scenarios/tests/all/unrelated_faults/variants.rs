@@ -1,6 +1,7 @@
 //! Adds unrelated nodes, traffic and faults to a plan.
 
-use groundhog_sim::internal::plan::{ClockPlan, Fault, NodePlan, When};
+use groundhog_core::plan::fault::{Fault, When};
+use groundhog_core::plan::hardware::{ClockPlan, NodePlan};
 use groundhog_sim::plan::{Action, Entry, Plan};
 use groundhog_sim::units::{FaultId, Life, NodeId};
 use serde_json::{Value, json};

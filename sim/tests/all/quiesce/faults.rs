@@ -2,13 +2,15 @@
 
 use super::{MAX_CLOCK_ERROR_MS, NODES, QUIESCE_US};
 use crate::support::crash_of;
+use groundhog_core::plan::fault::clock::ClockFault;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::link::LinkFault;
+use groundhog_core::plan::fault::{Death, FaultKind, Phase, When};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
-use groundhog_sim::internal::plan::{
-    ClockFault, Death, DiskFault, DiskOperation, FaultKind, LinkFault, Phase, When,
-};
-use groundhog_sim::internal::protections::streams::{OwnFault, RecordOf, StoreAct};
 use groundhog_sim::units::{Life, NodeId};
+use groundhog_streams::workload::fault::OwnFault;
+use groundhog_streams::workload::store_acts::{RecordOf, StoreAct};
 use proptest::prelude::*;
 
 /// The number of fault kinds that [`kind_index`] distinguishes.

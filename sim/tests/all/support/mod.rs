@@ -5,19 +5,20 @@
 
 pub mod ring;
 
+use groundhog_core::latency::Latency;
+use groundhog_core::plan::fault::disk::{DiskFault, DiskOperation};
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
+use groundhog_core::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::Shape;
-use groundhog_sim::internal::latency::Latency;
-use groundhog_sim::internal::plan::{
-    ClockPlan, Costs, Death, DiskFault, DiskLatency, DiskOperation, Fault, FaultKind, LinkPlan, NodePlan,
-    Profile, When,
-};
-use groundhog_sim::internal::protections::streams::{Act, Burst, Config, Route};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Action, DiskProfile, Entry, Plan};
 use groundhog_sim::protections::streams::Streams;
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::units::{ActionId, FaultId, NodeId, SimTime};
+use groundhog_streams::config::Config;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::acts::burst::{Burst, Route};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};

@@ -3,10 +3,11 @@
 
 use super::{BurstBuilder, burst, idle_plan};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::protections::streams::{LinkTemplate, RingPlan, Route};
 use groundhog_sim::plan::{Entry, Plan};
 use groundhog_sim::protections::streams::Own;
 use groundhog_sim::units::NodeId;
+use groundhog_streams::workload::acts::burst::Route;
+use groundhog_streams::workload::ring::{LinkTemplate, RingPlan};
 
 /// A second, in microseconds.
 pub const SECOND_US: u64 = 1_000_000;

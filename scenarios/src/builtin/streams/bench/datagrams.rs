@@ -3,7 +3,7 @@
 //! It does the same work as the tasks in `scenarios/benchmarks/peers`, to compare with other simulators.
 
 use bytes::Bytes;
-use groundhog_sim::internal::plan::LinkPlan;
+use groundhog_core::plan::hardware::LinkPlan;
 use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use groundhog_sim::protections::streams::benchmark_plans;

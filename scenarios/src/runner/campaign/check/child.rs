@@ -14,10 +14,10 @@ use crate::process::print::text::id;
 use crate::runner::campaign::monitor::POLL_INTERVAL;
 use crate::runner::simulate::{self, Invariants, RunSettings};
 use clap::Args;
+use groundhog_core::ledger::compare::RecordedEvent;
+use groundhog_core::world::nondeterminism::Nondeterminism;
 use groundhog_reports::Exit;
-use groundhog_reports::internal::hex;
-use groundhog_sim::internal::ledger::compare::RecordedEvent;
-use groundhog_sim::internal::run::Nondeterminism;
+use groundhog_reports::format::hex;
 use groundhog_sim::plan::Plan;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -69,11 +69,7 @@ pub(super) fn start_child(
     output: ChildOutput,
 ) -> io::Result<(Child, ChildStdin)> {
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
-    let mut process = groundhog_sim::internal::external::spawn_in_own_group(&mut child_command(
-        program,
-        run_settings,
-        output,
-    ))?;
+    let mut process = groundhog_exec::spawn_in_own_group(&mut child_command(program, run_settings, output))?;
     let mut input = process.stdin.take().expect("its input is piped");
     // The child reads the whole plan before writing, so this cannot deadlock.
     input.write_all(&plan_line(plan)?)?;
@@ -116,7 +112,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     // Exit when the parent closes standard input, even if the run hangs.
     let exit_at_end_of_input = || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        groundhog_sim::internal::external::shut_down();
+        groundhog_exec::shut_down();
         std::process::exit(Exit::Incomplete.code().into());
     };
     std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(exit_at_end_of_input)?;

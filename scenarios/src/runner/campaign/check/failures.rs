@@ -5,11 +5,11 @@
 
 use super::MAX_PAIRS;
 use crate::process::external;
+use groundhog_core::ledger::compare::{Divergence, RecordedEvent};
+use groundhog_core::ledger::names::without_time_and_place;
+use groundhog_core::words::count;
 use groundhog_reports::{Exit, Failure};
 use groundhog_sim::figures::Difference;
-use groundhog_sim::internal::ledger::compare::{Divergence, RecordedEvent};
-use groundhog_sim::internal::ledger::names::without_time_and_place;
-use groundhog_sim::internal::words::count;
 use std::ops::Range;
 
 pub const USUAL_CAUSES: &str = "usual causes";

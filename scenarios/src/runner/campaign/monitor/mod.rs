@@ -13,8 +13,8 @@ pub use watcher::{OnForcedExit, run_with_watcher};
 
 use super::signals;
 use crate::process::clock::{self, Instant};
-use groundhog_sim::internal::executor::progress;
-use groundhog_sim::internal::words::count;
+use groundhog_core::executor::progress;
+use groundhog_core::words::count;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -202,7 +202,7 @@ impl Monitor {
         let mut runs = self.runs.lock().expect("watching does not panic");
         let now = Instant::now();
         if let Some(run) = runs.values_mut().find_map(|run| run.exceeds(limit, now).then_some(run)) {
-            let phase = groundhog_sim::internal::external::describe_progress(run.seed);
+            let phase = groundhog_exec::describe_progress(run.seed);
             return Some(Reason::RunTime { target: run.target, seed: run.seed, limit, phase });
         }
         let bytes = resident_bytes()?;

@@ -48,7 +48,7 @@ fn run_boxed_with_watcher(
                 let _reporter = REPORTER.lock();
                 let exit = on_forced_exit();
                 // `exit` runs no destructors, so clean up after external programs here.
-                groundhog_sim::internal::external::shut_down();
+                groundhog_exec::shut_down();
                 std::process::exit(exit.code().into());
             }
         });

@@ -1,8 +1,8 @@
 //! Finds the rows of a log in which a table, a resource or a rate limit is fullest. Each row must be one message.
 
 use super::work::Work;
+use groundhog_core::plan::traffic::log::{Log, Row};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::internal::plan::traffic::log::{Log, Row};
 use std::ops::Range;
 
 /// The levels of a table are kept for this many parts of a log.

@@ -1,7 +1,7 @@
 //! The messages of a log that an excerpt keeps.
 
 use super::peaks::{stream_count, stream_of};
-use groundhog_sim::internal::plan::traffic::log::Log;
+use groundhog_core::plan::traffic::log::Log;
 use serde::Serialize;
 use std::ops::Range;
 

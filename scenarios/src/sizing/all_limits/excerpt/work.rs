@@ -2,9 +2,9 @@
 //!
 //! Any other resource, such as the disk or a handler, has the same work with each message.
 
-use groundhog_sim::internal::plan::cycles::Load;
-use groundhog_sim::internal::plan::keys::{LINKS, MACHINES, TRAFFIC};
-use groundhog_sim::internal::plan::traffic::log::{Row, scaled};
+use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::keys::{LINKS, MACHINES, TRAFFIC};
+use groundhog_core::plan::traffic::log::{Row, scaled};
 
 /// An upper bound on what a frame has besides its data: headers, keys and signatures.
 const FRAME_BYTES: f64 = 1_024.0;

@@ -6,9 +6,9 @@
 use super::node::Node;
 use crate::error::Result;
 use futures_util::FutureExt;
+use groundhog_core::latency::{LADDER, percentile};
 use groundhog_engine::streams::Admitting;
 use groundhog_engine::streams::verify::Verified;
-use groundhog_sim::internal::latency::{LADDER, percentile};
 use hdrhistogram::Histogram;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

@@ -3,8 +3,8 @@
 use super::closed_loop::Timings;
 use crate::builtin::streams::bench::per_second;
 use crate::calibration::percentile_of;
-use groundhog_reports::internal::duration;
-use groundhog_sim::internal::words::count;
+use groundhog_core::words::count;
+use groundhog_reports::format::duration;
 use serde::Serialize;
 
 /// The load of one row.

@@ -24,7 +24,7 @@ use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::AdmitError;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::protections::streams::invariants::honest::Honest;
+use groundhog_streams::invariants::honest::Honest;
 use std::path::PathBuf;
 use std::time::Duration;
 

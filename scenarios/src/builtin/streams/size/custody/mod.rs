@@ -12,11 +12,11 @@ mod point;
 
 use super::ramp::RampOptions;
 use crate::error::Result;
-use groundhog_engine::internal::streams::record::CUSTODY_MAX_ENTRIES;
+use groundhog_core::words::count;
+use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
 use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
 use groundhog_reports::Exit;
-use groundhog_reports::internal::Sizing;
-use groundhog_sim::internal::words::count;
+use groundhog_reports::curves::Sizing;
 use plan::{DAYS, DRAIN_INTERVAL_US};
 use point::Point;
 

@@ -7,13 +7,16 @@
 //! The node fetches its mail from the carriers in a periodic drain pass. A message becomes mail only if its
 //! destination is down, so the plan crashes the node whenever another node sends it one.
 
+use groundhog_core::plan::fault::{Death, Fault, FaultKind, When};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
-use groundhog_sim::internal::plan::{Death, Fault, FaultKind, When};
-use groundhog_sim::internal::protections::streams::{Act, Burst, Config, MailAct, MailPlan};
 use groundhog_sim::plan::{Action, Crypto, Plan};
 use groundhog_sim::protections::streams::benchmark_plans;
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
+use groundhog_streams::config::Config;
+use groundhog_streams::workload::acts::Act;
+use groundhog_streams::workload::acts::burst::Burst;
+use groundhog_streams::workload::mail::{MailAct, MailPlan};
 
 /// The node whose custody is measured, and the nodes that take turns to send it mail.
 const NODE: NodeId = NodeId(0);

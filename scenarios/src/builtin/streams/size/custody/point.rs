@@ -3,13 +3,13 @@
 
 use super::plan::{DRAIN_INTERVAL_US, SIGNED_US, lost_mail_plan};
 use crate::builtin::streams::size::ramp::load_failure;
-use groundhog_engine::internal::streams::record::CUSTODY_MAX_ENTRIES;
+use groundhog_engine::streams::record::CUSTODY_MAX_ENTRIES;
 use groundhog_engine::streams::transaction::RELAY_INBOX_MAX_MS;
 use groundhog_reports::Failure;
-use groundhog_sim::internal::protections::streams::Config;
-use groundhog_sim::internal::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::{RunError, RunOptions, run};
+use groundhog_streams::config::Config;
+use groundhog_streams::invariants::stall_ends::CUSTODY_FULL;
 use serde::Serialize;
 
 /// The time that a drain pass may take to fetch a mail and have it admitted.

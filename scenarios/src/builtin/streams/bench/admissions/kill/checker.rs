@@ -6,10 +6,10 @@
 
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::internal::protections::streams::invariants::at_most_once::AtMostOnce;
-use groundhog_sim::internal::protections::streams::invariants::honest::Honest;
-use groundhog_sim::internal::protections::streams::invariants::lease::Lease;
-use groundhog_sim::internal::protections::streams::invariants::one_digest::OneDigest;
+use groundhog_streams::invariants::at_most_once::AtMostOnce;
+use groundhog_streams::invariants::honest::Honest;
+use groundhog_streams::invariants::lease::Lease;
+use groundhog_streams::invariants::one_digest::OneDigest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

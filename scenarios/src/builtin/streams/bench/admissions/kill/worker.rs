@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::input::arguments::parse_bug;
 use clap::Args;
 use groundhog_engine::bugs::{Bug, Bugs};
-use groundhog_engine::internal::host::observe::CommitEvent;
+use groundhog_engine::host::observe::commit::CommitEvent;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_reports::Exit;
