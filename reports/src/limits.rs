@@ -16,7 +16,7 @@ pub(crate) enum Refused {
 /// The limit that cost the most messages, or else the one that refused the most attempts.
 pub(crate) fn refusing(totals: &Totals) -> Option<(LimitRefusal, Refused)> {
     let mut limits = totals.protection()?.all_limits();
-    let measured = totals.measurements();
+    let measured = totals.readings();
     let use_of = |gauge| measured.use_of(gauge);
     if let Some(refusal) = LimitRefusal::binding(&totals.account, limits.clone(), use_of) {
         let refused = if refusal.is_due_to_faults { Refused::MessagesOfFaults } else { Refused::Messages };

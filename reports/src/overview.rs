@@ -13,7 +13,7 @@ use crate::unit::Unit;
 use groundhog_core::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_core::ledger::loss::LossCause;
 use groundhog_core::metrics::effects::outages::LONG_OUTAGE_NS;
-use groundhog_core::metrics::measurements::{Counts, Measurements};
+use groundhog_core::metrics::readings::{Counts, Readings};
 use groundhog_core::metrics::{
     BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
@@ -30,7 +30,7 @@ const PEAK_USE: &str = "peak use";
 const CHANGED_LIMITS: &str = "changed limits";
 
 /// Whether a metric needs no table of its own, because these lines show it or only `size` reads it.
-pub(crate) fn covers_metric(measured: &Measurements<'_>, id: &str, figure: &Figure) -> bool {
+pub(crate) fn covers_metric(measured: &Readings<'_>, id: &str, figure: &Figure) -> bool {
     match id {
         // A third-party metric may have one of these ids.
         THROUGHPUT => measured.throughput.is_some(),
@@ -54,7 +54,7 @@ pub(crate) fn period_lines(totals: &Totals, omitted: Option<&str>) -> Vec<(Strin
             continue;
         };
         let label = &longest.label;
-        let estimate = totals.measurements().estimate(&format!("{id}.longest"), longest.length_ns());
+        let estimate = totals.measurements.estimate(&format!("{id}.longest"), longest.length_ns());
         let length = estimate.describe(format_period);
         let up_to = if estimate.is_lower_bound { "" } else { "up to " };
         let text = match total.seed {
@@ -77,7 +77,7 @@ const CHECKS_OF_LOSSES: [(&str, &str); 5] = [
 
 /// What held in a run that has passed, and what was checked about its losses. It continues a sentence.
 pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
-    let measured = totals.measurements();
+    let measured = totals.readings();
     // Only a built-in protection is known to report every act.
     let has_acted_once =
         plan.protection.can_check_rest() && totals.intended > 0 && totals.account.duplicates == 0;
@@ -110,9 +110,9 @@ pub(crate) fn explain_pass(plan: &Plan, totals: &Totals) -> String {
 }
 
 /// Who was out of service for an hour or more, and until when.
-pub(crate) fn long_outage(measured: &Measurements<'_>) -> Option<String> {
+pub(crate) fn long_outage(measured: &Readings<'_>) -> Option<String> {
     let (kind, recovery) = measured.recoveries().max_by_key(|(_, recovery)| recovery.value)?;
-    let who = match measured.out_of_service[..] {
+    let who = match Vec::from_iter(measured.out_of_service.keys())[..] {
         _ if recovery.value < LONG_OUTAGE_NS => return None,
         // No message failed, as in a custody stall that met no further mail.
         [] => return None,
@@ -158,7 +158,7 @@ pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
 
 /// Like [`load_lines`], but only with the limits of which at least `min_percent` was used.
 pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> Vec<(&'static str, String)> {
-    let measured = &totals.measurements();
+    let measured = &totals.readings();
     // A third-party protection may have metrics with the same ids.
     let external = tested(totals).is_external().then_some(measured);
     let lines = [
@@ -184,7 +184,7 @@ pub(crate) fn load_lines_with_limits_from(totals: &Totals, min_percent: u8) -> V
 pub(crate) fn is_essential(totals: &Totals, label: &str) -> bool {
     match label {
         // Steady traffic is run to measure these.
-        BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => totals.measurements().steady_latency.is_some(),
+        BACKLOG | REFUSED | AT_A_LIMIT | PEAK_USE => totals.readings().steady_latency.is_some(),
         CHANGED_LIMITS => false,
         _ => true,
     }
@@ -208,7 +208,7 @@ fn excused<'t>(scenarios: impl IntoIterator<Item = &'t Totals>) -> Option<String
 
 /// Describes the messages that the latency metric `id` excludes.
 pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String> {
-    let measured = totals.measurements();
+    let measured = totals.readings();
     let (by_class, offered, delivered) = match id {
         "latency" => (measured.latency?, totals.intended.saturating_sub(unsent(totals)), totals.dispatched),
         STEADY_LATENCY => {
@@ -262,7 +262,7 @@ pub(crate) fn per_second(rate: f64) -> String {
 }
 
 /// The offered and the delivered rate during the measurement window.
-fn throughput(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
+fn throughput(measured: &Readings<'_>, seeds: u64) -> Option<String> {
     let throughput = measured.throughput?;
     let [offered, delivered] = throughput.rates()?.map(per_second);
     let window = format_period((throughput.window_us / seeds.max(1)).saturating_mul(1_000));
@@ -315,7 +315,7 @@ fn exits(counts: Counts<'_>) -> Option<String> {
 }
 
 /// The peak and the final number of messages in flight.
-fn backlog(measured: &Measurements<'_>, seeds: u64) -> Option<String> {
+fn backlog(measured: &Readings<'_>, seeds: u64) -> Option<String> {
     let at_end = measured.final_backlog?.div_ceil(seeds.max(1));
     let average = if seeds > 1 { " on average" } else { "" };
     let end = if measured.steady_latency.is_some() { "when the traffic ended" } else { "at the end" };

@@ -2,7 +2,7 @@
 
 use crate::format::duration;
 use crate::unit::Unit;
-use groundhog_core::metrics::measurements::{Measurements, Throughput};
+use groundhog_core::metrics::readings::{Readings, Throughput};
 use groundhog_core::metrics::stages::{Stage, StageTimes, TimeSpent};
 use groundhog_core::plan::resource::Resource;
 use std::cmp::Reverse;
@@ -42,9 +42,9 @@ pub(crate) fn describe_shares(times: StageTimes) -> String {
     Vec::from_iter(stages.into_iter().map(describe)).join(", ")
 }
 
-pub(crate) fn time_spent(measured: &Measurements<'_>) -> Option<String> {
+pub(crate) fn time_spent(measured: &Readings<'_>) -> Option<String> {
     let TimeSpent { typical, slowest } =
-        *measured.time_spent.get(TimeSpent::ALL_CLASSES).filter(|spent| spent.typical.total_ns() > 0)?;
+        *measured.time_spent().get(TimeSpent::ALL_CLASSES).filter(|spent| spent.typical.total_ns() > 0)?;
     Some(format!("{}; slowest 1%: {}", describe_shares(typical), describe_shares(slowest)))
 }
 
@@ -76,7 +76,7 @@ fn describe_repeat(throughput: Throughput, completed: u64) -> Option<String> {
 }
 
 /// The resource of which more helps most, if any does, and what that change delivers.
-pub(crate) fn best_relief(measured: &Measurements<'_>) -> Option<(Resource, String)> {
+pub(crate) fn best_relief(measured: &Readings<'_>) -> Option<(Resource, String)> {
     let bottleneck = measured.bottleneck.as_ref()?;
     let (resource, completed) =
         bottleneck.completed.iter().find(|(other, _)| Some(*other) == bottleneck.resource)?;
@@ -85,7 +85,7 @@ pub(crate) fn best_relief(measured: &Measurements<'_>) -> Option<(Resource, Stri
 }
 
 /// The result of the experiment, with that of every repeat.
-pub(crate) fn bottleneck(measured: &Measurements<'_>) -> Option<String> {
+pub(crate) fn bottleneck(measured: &Readings<'_>) -> Option<String> {
     let bottleneck = measured.bottleneck.as_ref()?;
     let mut others = Vec::new();
     for (resource, completed) in

@@ -14,7 +14,7 @@ use groundhog_core::metrics::THROUGHPUT;
 use groundhog_core::metrics::capacity::RECOVERY;
 use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
 use groundhog_core::metrics::estimate::{Estimate, TimeRange};
-use groundhog_core::metrics::measurements::Throughput;
+use groundhog_core::metrics::readings::Throughput;
 use groundhog_core::metrics::stages::TimeSpent;
 use groundhog_core::metrics::stored::account::{OLDER_FIGURES, WARMUP};
 use groundhog_core::metrics::stored::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};

@@ -10,7 +10,7 @@ impl Totals {
     /// The latencies, the throughput and the peak use of limits, as entries of a scenario's `figures` in the history.
     pub fn trend_metrics(&self) -> BTreeMap<String, u64> {
         const MINUTE_US: u64 = 60_000_000;
-        let measured = self.measurements();
+        let measured = self.readings();
         let histogram = measured.pooled_latency();
         let latency = |label: &str| percentile(&histogram, *LADDER.iter().find(|step| step.label == label)?);
         let messages_per_minute = || {

@@ -7,7 +7,7 @@ use groundhog_core::metrics::CUSTODY_STALL;
 use groundhog_core::metrics::effects::delays::Delays;
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
-use groundhog_core::metrics::measurements::{Counts, KindEffect};
+use groundhog_core::metrics::readings::{Counts, KindEffect};
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
 pub(super) fn disagreement(measured: &KindEffect<'_>) -> Option<String> {

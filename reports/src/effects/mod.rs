@@ -15,7 +15,7 @@ use groundhog_core::ledger::causes::FULL_DISK;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
 use groundhog_core::metrics::effects::summary::{FaultEffect, OTHER_CAUSES};
 use groundhog_core::metrics::estimate::{Estimate, TimeRange};
-use groundhog_core::metrics::measurements::{Floods, KindEffect, Measurements};
+use groundhog_core::metrics::readings::{Floods, KindEffect, Readings};
 use groundhog_core::metrics::{CUSTODY_STALL, FLOOD, OVER_BUDGET};
 pub(crate) use groundhog_core::words::fault_name as label;
 use std::cmp::Reverse;
@@ -159,7 +159,7 @@ fn format_recovery(recovery: Estimate) -> String {
 
 /// An entry for each kind of fault in the plans, the worst first. Delays only break ties.
 pub(crate) fn effects(totals: &Totals) -> Vec<Effect<'_>> {
-    let mut effects = totals.measurements().effects;
+    let mut effects = totals.readings().effects;
     effects.sort_by_key(|KindEffect { kind, traced, .. }| {
         (Reverse((traced.undelivered() + traced.duplicated, traced.delayed)), *kind)
     });
@@ -202,7 +202,7 @@ pub(crate) fn cost_table(effects: &[Effect<'_>], is_detailed: bool) -> Section {
 /// The labelled lines below the table: the other kinds, the other undelivered messages, and remarks. If `is_short`,
 /// those that only explain a row of the table are left out.
 pub(crate) fn lines(totals: &Totals, effects: &[Effect<'_>], is_short: bool) -> Vec<(String, String)> {
-    let measured = &totals.measurements();
+    let measured = &totals.readings();
     let mut lines = Vec::new();
     for effect in effects.iter().filter(|effect| !is_short || !effect.has_cost()) {
         let sentence =
@@ -269,7 +269,7 @@ fn full_disk_remark(space: LimitUse) -> String {
 }
 
 /// How many of the attackers' streams were refused. If none was and no disk was full, the limits on streams are untested.
-fn flood_remark(totals: &Totals, measured: &Measurements<'_>) -> Option<String> {
+fn flood_remark(totals: &Totals, measured: &Readings<'_>) -> Option<String> {
     let Floods { opened, refused, .. } = measured.floods?;
     if let Some(used) = measured.disk_space
         && used.most >= used.limit
@@ -311,17 +311,17 @@ fn flood_remark(totals: &Totals, measured: &Measurements<'_>) -> Option<String> 
     Some(format!("reached no limit: one connection had up to {streams} ({advice})"))
 }
 
-fn rest_remark(measured: &Measurements<'_>) -> Option<String> {
+fn rest_remark(measured: &Readings<'_>) -> Option<String> {
     let (_, nodes) = measured.checked.iter().find(|(invariant, _)| *invariant == "recovery/rest")?;
     Some(format!("{} checked after every lifetime had passed", counted(nodes, "node")))
 }
 
-fn lockout_remark(measured: &Measurements<'_>) -> Option<String> {
+fn lockout_remark(measured: &Readings<'_>) -> Option<String> {
     let time = format_recovery(measured.lockout.filter(|lockout| lockout.value > 0)?);
     Some(format!("refusals that are traced to no fault kept a sender out for {time}"))
 }
 
-fn custody_remark(measured: &Measurements<'_>, recovery: Estimate) -> Option<String> {
+fn custody_remark(measured: &Readings<'_>, recovery: Estimate) -> Option<String> {
     let (stalls, _) = measured.custody_stalls?;
     let longest_ns = stalls.iter().map(|span| span.length_ns()).max()?;
     // Probes can follow a stall past the end of the run.

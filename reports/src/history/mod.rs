@@ -2,7 +2,7 @@
 //!
 //! Each line is a [`NightlyRun`]. [`FailurePeriod`] searches them for the commit that introduced a failure.
 
-#[expect(missing_docs, reason = "it is internal")]
+#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 pub(crate) mod names;
 
 pub use crate::history::names::{figure_words, metric_label};

@@ -47,7 +47,7 @@ pub(super) fn scenario_chapters<'r>(
     if run.is_none() && !totals.swarm.is_empty() {
         chapters.push(("Swarm", section(&swarm_table(totals))));
     }
-    let periods = outcome.into_iter().flat_map(|outcome| outcome.measurements().series.faults.into_values());
+    let periods = outcome.into_iter().flat_map(|outcome| outcome.periods.faults.values());
     let mut faults = Vec::from_iter(periods.flatten());
     faults.sort_by_key(|span| span.from);
     if !faults.is_empty() {

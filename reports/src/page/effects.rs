@@ -18,7 +18,7 @@ pub(super) fn table(totals: &Totals, run: Option<Run<'_>>) -> Html {
         row[0].text = capitalised(&row[0].text);
     }
     if let Some((_, outcome)) = run {
-        let periods = outcome.measurements().series.faults;
+        let periods = &outcome.periods.faults;
         table.headings.push("when");
         // The kinds with a cost come first.
         for (row, effect) in table.rows.iter_mut().zip(&effects) {

@@ -91,7 +91,7 @@ fn delivered(delivered: u64, offered: u64) -> Option<Headline> {
 }
 
 fn throughput(totals: &Totals) -> Option<Headline> {
-    let measured = totals.measurements();
+    let measured = totals.readings();
     let [offered, delivered] = measured.throughput?.rates()?.map(per_second);
     let is_overloaded = measured.is_overloaded(totals.seeds);
     let remark = format!("of {offered} offered{}", if is_overloaded { ": overloaded" } else { "" });
@@ -99,7 +99,7 @@ fn throughput(totals: &Totals) -> Option<Headline> {
 }
 
 fn bottleneck(totals: &Totals) -> Option<Headline> {
-    let measured = totals.measurements();
+    let measured = totals.readings();
     measured.bottleneck.as_ref()?;
     let (name, remark) = match best_relief(&measured) {
         Some((resource, relief)) => (resource.name(), relief),
@@ -110,7 +110,7 @@ fn bottleneck(totals: &Totals) -> Option<Headline> {
 
 /// p50 and p99 of the delivered messages of all classes. With steady traffic, they exclude the warm-up.
 fn latencies(totals: &Totals) -> Vec<Headline> {
-    let measured = totals.measurements();
+    let measured = totals.readings();
     let histogram = measured.pooled_latency();
     if histogram.is_empty() {
         return Vec::new();

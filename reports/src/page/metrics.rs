@@ -38,7 +38,7 @@ pub(super) fn metric_chapters(
                 // The chart of the steady traffic stands for that of all messages, unless they differ.
                 let is_repeated = table.id != STEADY_LATENCY
                     && totals
-                        .measurements()
+                        .readings()
                         .steady_latency
                         .is_some_and(|steady| are_alike(corrected(steady), corrected(latencies)));
                 chapters.push((table.title, latency_chapter(table, latencies, is_repeated, charts)))
@@ -157,7 +157,7 @@ pub(super) fn throughput_and_latency(totals: &Totals, run: Run<'_>, charts: &mut
 /// The stages of the typical and the slowest messages of each class.
 pub(super) fn time_spent(totals: &Totals, charts: &mut Charts) -> Option<Chapter<'static>> {
     let mut groups = Vec::new();
-    for (class, TimeSpent { typical, slowest }) in totals.measurements().time_spent {
+    for (class, TimeSpent { typical, slowest }) in totals.measurements.time_spent() {
         if class != TimeSpent::ALL_CLASSES && slowest.total_ns() > 0 {
             groups
                 .extend([(format!("{class}, typical"), typical), (format!("{class}, slowest 1%"), slowest)]);

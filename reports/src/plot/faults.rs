@@ -48,7 +48,7 @@ const COLUMNS: u64 = 400;
 
 /// The time of the last start or end of a fault. The end of the run does not count as the end of a fault.
 pub(super) fn last_change_ns(outcome: &Outcome) -> u64 {
-    let spans = outcome.measurements().series.faults.into_values().flatten();
+    let spans = outcome.periods.faults.values().flatten();
     let changes = spans.map(|span| if span.until < outcome.covered { span.until } else { span.from });
     changes.max().map_or(0, |time| time.0)
 }
@@ -69,10 +69,10 @@ pub(super) struct Faults<'a> {
 impl<'a> Faults<'a> {
     pub fn new(outcome: &'a Outcome, until_ns: u64) -> Self {
         let visible = |spans: &'a [Span]| &spans[..spans.partition_point(|span| span.from.0 <= until_ns)];
-        let series = outcome.measurements().series;
+        let periods = &outcome.periods;
         Self {
-            kinds: series.faults.into_iter().map(|(kind, spans)| (kind, visible(spans))).collect(),
-            recoveries: series.recoveries.into_iter().map(|(kind, spans)| (kind, visible(spans))).collect(),
+            kinds: periods.faults.iter().map(|(kind, spans)| (*kind, visible(spans))).collect(),
+            recoveries: periods.recoveries.iter().map(|(kind, spans)| (*kind, visible(spans))).collect(),
             column_ns: until_ns.div_ceil(COLUMNS).max(1),
             until_ns,
             end_of_run_ns: outcome.covered.0,

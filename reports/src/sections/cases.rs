@@ -5,7 +5,7 @@ use crate::sections::Section;
 use crate::totals::Totals;
 use groundhog_core::cases::{CHECKED, CaseCounts, SKIPPED, UNSERVED};
 use groundhog_core::figures::Cell;
-use groundhog_core::metrics::measurements::Measurements;
+use groundhog_core::metrics::Readings;
 
 /// The most nodes that are named for one reason.
 const MAX_NAMED_NODES: usize = 8;
@@ -17,7 +17,7 @@ pub(crate) fn covers_metric(id: &str) -> bool {
 
 /// The id and the case counts of each invariant that counts its cases.
 fn by_invariant(totals: &Totals) -> Vec<(&'static str, CaseCounts)> {
-    let Measurements { checked, skipped, .. } = totals.measurements();
+    let Readings { checked, skipped, .. } = totals.readings();
     checked.iter().map(|(id, cases)| (id, CaseCounts::new(cases, skipped.of(id)))).collect()
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn has_unchecked_invariant(totals: &Totals) -> bool {
 }
 
 /// Names the nodes that never served some route again, by reason.
-pub(crate) fn unserved(measured: &Measurements<'_>) -> Option<String> {
+pub(crate) fn unserved(measured: &Readings<'_>) -> Option<String> {
     let (columns, rows) = measured.unserved?;
     let mut parts = Vec::new();
     for (index, reason) in columns.iter().enumerate() {

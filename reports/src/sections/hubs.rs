@@ -4,8 +4,8 @@ use super::Section;
 use super::style::StyledCell;
 use crate::format::count;
 use crate::overview::per_second;
+use groundhog_core::metrics::Readings;
 use groundhog_core::metrics::by_node::End;
-use groundhog_core::metrics::measurements::Measurements;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ struct HubLoad {
 }
 
 /// If there are more than `max_rows` hubs, it has those with the most messages.
-pub(crate) fn hub_table(measured: &Measurements<'_>, max_rows: usize) -> Option<Section> {
+pub(crate) fn hub_table(measured: &Readings<'_>, max_rows: usize) -> Option<Section> {
     let seconds = measured.throughput?.window_us.max(1) as f64 / 1e6;
     let mut hubs = BTreeMap::<u16, HubLoad>::new();
     for ((end, _), load) in &measured.by_node.messages {
@@ -41,7 +41,7 @@ pub(crate) fn hub_table(measured: &Measurements<'_>, max_rows: usize) -> Option<
     }
     let row = |(index, hub): &(u16, HubLoad)| {
         let [received, sent] = [hub.received, hub.sent].map(|messages| per_second(messages as f64 / seconds));
-        let (gauge, used) = measured.by_node.fullest.get(index).copied().unwrap_or(("-", Default::default()));
+        let (gauge, used) = measured.by_node.fullest(*index).unwrap_or(("-", Default::default()));
         let texts = [format!("hub-{index}"), received, sent, count(hub.undelivered), gauge.to_owned()];
         StyledCell::row(texts, StyledCell::percentage(used.most, used.limit))
     };

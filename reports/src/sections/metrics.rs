@@ -11,11 +11,10 @@ use crate::totals::{ATTACKERS, CUSTODY_STALLS, DeviationUse, FigureTotal, Totals
 use groundhog_core::figures::{ByName, Cell, CellValue, LimitUse, Shape};
 use groundhog_core::latency::{LADDER, Latency, percentile};
 use groundhog_core::metrics::FOOTPRINT;
+use groundhog_core::metrics::Readings;
 use groundhog_core::metrics::capacity::RECOVERY;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
 use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
-use groundhog_core::metrics::measurements::Measurements;
-use groundhog_core::metrics::stored;
 use groundhog_core::program::survey::Survey;
 use hdrhistogram::Histogram;
 use std::cmp::Reverse;
@@ -23,7 +22,7 @@ use std::collections::BTreeMap;
 
 /// The tables of lost messages, of each metric, of limits, of cases by invariant, and of deviations.
 pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
-    let measured = &totals.measurements();
+    let measured = &totals.readings();
     let mut sections = vec![
         counts_with_shares("messages", &overview::undelivered_by_reason(totals))
             .with_id_and_title("not delivered", "Not delivered, by reason"),
@@ -107,15 +106,15 @@ fn limit_row(total: &FigureTotal, used: LimitUse, seeds: u64) -> Vec<StyledCell>
     StyledCell::row([name, count(peak), limit_with_unit], StyledCell::percentage(peak, limit))
 }
 
-/// The table of one metric, or `None` if the metric is internal or is shown elsewhere.
-fn metric_section(measured: &Measurements<'_>, id: &'static str, total: &FigureTotal) -> Option<Section> {
+/// The table of one metric, or `None` if the metric is shown elsewhere.
+fn metric_section(measured: &Readings<'_>, id: &'static str, total: &FigureTotal) -> Option<Section> {
     let figure = &total.figure;
     let is_shown_elsewhere = cases::covers_metric(id)
         || overview::covers_metric(measured, id, figure)
         || id == OTHER_CAUSES
         || (id == LOCKOUT && measured.lockout.is_some())
         || id.strip_prefix(EFFECT_PREFIX).is_some_and(|kind| measured.effect(kind).is_some());
-    if is_shown_elsewhere || stored::is_internal(id) {
+    if is_shown_elsewhere {
         return None;
     }
     let section = match &figure.shape {
@@ -229,7 +228,7 @@ mod tests {
         let shape = Shape::Counts([("one", 3), ("other", 1)].into());
         let total = FigureTotal { figure: Figure::new("", "things", shape), seed: None };
         let first_row = |id| {
-            metric_section(&Measurements::default(), id, &total)
+            metric_section(&Readings::default(), id, &total)
                 .expect("counts have a table")
                 .text_rows()
                 .remove(0)

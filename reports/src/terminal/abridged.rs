@@ -14,7 +14,7 @@ const FIRST_ROWS: usize = 3;
 /// Keeps the first rows of a long table, the last, and the one with the highest value of each column.
 pub(super) fn abridge(table: &mut Section, totals: &Totals) {
     if table.id == HUBS
-        && let Some(busiest) = hub_table(&totals.measurements(), MAX_ROWS)
+        && let Some(busiest) = hub_table(&totals.readings(), MAX_ROWS)
     {
         *table = busiest;
     }

@@ -23,7 +23,7 @@ const MANY_DIVISOR: u64 = 20;
 impl SummaryWriter {
     /// Names a long outage, in a summary that has no headline for it.
     pub(super) fn outage(&mut self, totals: &Totals) {
-        if let Some(outage) = overview::long_outage(&totals.measurements()) {
+        if let Some(outage) = overview::long_outage(&totals.readings()) {
             self.item("long outage", &outage);
         }
     }

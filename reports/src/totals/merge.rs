@@ -3,9 +3,9 @@
 //! Counts are summed. If only one example can be kept, it comes from the lowest seed.
 
 use super::{CutTotal, DeviationUse, FigureTotal, InvariantViolations, MAX_FINGERPRINTS, Totals};
-use groundhog_core::figures::{ByName, Shape, Span, add_row};
+use groundhog_core::figures::{ByName, Shape, Span, add_counts, add_row};
 use groundhog_core::metrics::SETTING;
-use groundhog_core::metrics::stored;
+use groundhog_core::metrics::effects::EFFECT_PREFIX;
 use groundhog_core::plan::Crypto;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -51,6 +51,7 @@ impl Totals {
         self.account.add(other.account);
         add_counts(&mut self.faults, &other.faults);
         self.add_figures(other.figures);
+        self.measurements.add(other.measurements);
     }
 
     /// Merges metrics so that their order does not depend on which seed finished first.
@@ -74,7 +75,7 @@ impl Totals {
     fn move_optional_figures_last(&mut self) {
         // All other metrics have the key `None`, so the stable sort keeps their order.
         self.figures.sort_by_cached_key(|id, total| {
-            (total.figure.unit == SETTING || stored::is_cost(id)).then_some(*id)
+            (total.figure.unit == SETTING || id.starts_with(EFFECT_PREFIX)).then_some(*id)
         });
     }
 }
@@ -118,12 +119,6 @@ impl FigureTotal {
             }
             _ => unreachable!("a figure has one shape in every run"),
         }
-    }
-}
-
-pub(super) fn add_counts<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
-    for (key, count) in from {
-        *into.entry(*key).or_default() += count;
     }
 }
 

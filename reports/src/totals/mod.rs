@@ -11,7 +11,7 @@ mod single_run;
 use crate::failure::Exit;
 use groundhog_core::figures::{ByName, Figure, LimitUse, Shape};
 use groundhog_core::metrics::capacity::fault_size::FaultSize;
-use groundhog_core::metrics::measurements::Measurements;
+use groundhog_core::metrics::{Measurements, Readings};
 use groundhog_core::outcome::account::MessageAccount;
 use groundhog_core::outcome::{Cut, Violation};
 use groundhog_core::plan::swarm::{Level, PerKind};
@@ -167,6 +167,9 @@ pub struct Totals {
     pub faults: BTreeMap<&'static str, u64>,
     /// All other metrics, by id.
     pub figures: ByName<FigureTotal>,
+    /// A file holds these among its figures.
+    #[serde(skip)]
+    pub measurements: Measurements,
     /// How the runs were set up.
     #[serde(default, skip_serializing_if = "setup::Setup::is_empty")]
     pub setup: setup::Setup,
@@ -201,17 +204,16 @@ impl Totals {
         Self { scenario: scenario.to_owned(), ..Self::default() }
     }
 
-    /// The typed view of its figures.
-    pub fn measurements(&self) -> Measurements<'_> {
-        Measurements::read(self.figures.iter().map(|(id, total)| (*id, &total.figure)))
+    /// The typed view of its figures and measurements.
+    pub fn readings(&self) -> Readings<'_> {
+        Readings::read(self.figures.iter().map(|(id, total)| (*id, &total.figure)), &self.measurements)
     }
 
     /// Adds what the survey of a program has found.
     pub fn add_survey(&mut self, survey: &Survey) {
-        for (id, figure) in survey.figures() {
-            let added = FigureTotal { figure, seed: None };
-            self.figures.entry(id).and_modify(|total| total.add(&added)).or_insert(added);
-        }
+        let added = FigureTotal { figure: survey.figure(), seed: None };
+        self.figures.entry(Survey::METRIC).and_modify(|total| total.add(&added)).or_insert(added);
+        self.measurements.add(survey.measurements());
     }
 
     /// Whether the invariants had traffic to judge: a delivered message, admitted mail or, in a plan without honest
@@ -238,7 +240,7 @@ impl Totals {
     /// size in none of them.
     pub fn adjustments(&self) -> Vec<Adjustment> {
         let mut adjustments = self.setup.adjustments.clone();
-        for shortfall in self.measurements().fault_sizes.iter().filter_map(FaultSize::shortfall) {
+        for shortfall in self.measurements.fault_sizes.observed().iter().filter_map(FaultSize::shortfall) {
             shortfall.merge_into(&mut adjustments);
         }
         adjustments

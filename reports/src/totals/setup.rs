@@ -1,8 +1,7 @@
 //! How the runs of a scenario were set up, which advice and coverage targets depend on.
 
-use super::Totals;
-use super::merge::add_counts;
-use groundhog_core::figures::Shape;
+use super::{FigureTotal, Totals};
+use groundhog_core::figures::{Shape, add_counts};
 use groundhog_core::metrics::stored::account::OLDER_FIGURES;
 use groundhog_core::outcome::account::MessageAccount;
 use groundhog_core::plan::Adjustment;
@@ -119,16 +118,21 @@ impl Totals {
 
 impl Serialize for Totals {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            return Self::serialize(&Self { setup: Setup::default(), ..self.clone() }, serializer);
+        let mut stored = self.clone();
+        for (id, figure) in self.measurements.to_figures() {
+            stored.figures.insert(id, FigureTotal { figure, seed: None });
         }
-        Self::serialize(self, serializer)
+        if serializer.is_human_readable() {
+            stored.setup = Setup::default();
+        }
+        Self::serialize(&stored, serializer)
     }
 }
 
 impl<'de: 'static> Deserialize<'de> for Totals {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut totals = Self::deserialize(deserializer)?;
+        totals.figures.retain(|id, total| !totals.measurements.read_figure(id, &total.figure));
         totals.move_setup_out_of_figures();
         totals.complete_account();
         Ok(totals)

@@ -4,7 +4,6 @@ use super::setup::Setup;
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_core::figures::{Figure, Shape};
-use groundhog_core::metrics::TIMELINE;
 use groundhog_core::metrics::effects::unmet_entries::unmet_entries;
 use groundhog_core::outcome::Outcome;
 use groundhog_core::plan::fault::{Fault, FaultKind};
@@ -65,6 +64,7 @@ impl Totals {
             account: outcome.account.clone(),
             faults: faults_by_kind(plan, outcome),
             figures,
+            measurements: outcome.measurements.clone(),
             setup: Setup {
                 protection: plan.protection.static_id(),
                 is_fixed_plan: plan.is_fixed,
@@ -91,7 +91,6 @@ impl FigureTotal {
     /// metrics are summed, and belong to no single seed.
     fn for_seed(figure: &Figure, seed: u64) -> Option<Self> {
         let (shape, seed) = match &figure.shape {
-            Shape::Spans(_) if figure.unit == TIMELINE => return None,
             Shape::Rates(_) | Shape::Longest(_) => return None,
             Shape::Limit { used, .. } => (Shape::Limit { used: *used, over_time: Vec::new() }, Some(seed)),
             Shape::Spans(spans) => (Shape::Spans(spans.clone()), Some(seed)),
@@ -132,7 +131,7 @@ fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         adjustments.push(adjustment);
     }
     // The metric has a note only if a planned stall did not happen. Of random stalls, one is enough.
-    if let Some((stalls, note)) = outcome.measurements().custody_stalls
+    if let Some((stalls, note)) = outcome.readings().custody_stalls
         && ran_to_end
         && (stalls.is_empty() || plan.has_scripted("custody-stall"))
         && !note.is_empty()
@@ -152,7 +151,7 @@ fn remedy_for_missed_faults(
     effective_faults: usize,
 ) -> String {
     let disk_faults = faults.iter().filter(|fault| matches!(fault.kind, FaultKind::Disk { .. })).count();
-    let operations = outcome.measurements().disk_operations;
+    let operations = outcome.readings().disk_operations;
     let is_disk_unused = operations.of("writes") + operations.of("flushes") == 0;
     if is_disk_unused && disk_faults >= faults.len() - effective_faults {
         return "no node wrote to its disk; disk faults need a protection that keeps records".to_owned();

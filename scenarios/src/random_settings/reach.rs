@@ -46,7 +46,7 @@ impl Reach {
         }
         if plan.protection.id() == "streams" {
             // These two limits have no gauge, so only their effects show that they were exceeded.
-            let measured = outcome.measurements();
+            let measured = outcome.readings();
             limits.insert("window".to_owned(), (measured.verdicts.of("stale") > 0).into());
             limits.insert("inbox".to_owned(), (measured.necessary_losses.of("evicted") > 0).into());
         }

@@ -29,7 +29,7 @@ struct Repeat {
 
 /// Adds the bottleneck to the outcome of a plan that has passed, if its backlog kept growing.
 pub fn add_if_overloaded(plan: &Plan, outcome: &mut Outcome, run: impl Fn(&Plan) -> Option<Outcome>) {
-    if !outcome.has_passed() || !outcome.measurements().is_overloaded(1) {
+    if !outcome.has_passed() || !outcome.measurements.is_overloaded(1) {
         return;
     }
     let metrics = |plan: &Plan, outcome: &Outcome| {
@@ -40,9 +40,7 @@ pub fn add_if_overloaded(plan: &Plan, outcome: &mut Outcome, run: impl Fn(&Plan)
         Some(metrics(&variant, &run(&variant).filter(|outcome| outcome.cut.is_none())?))
     };
     let measure_all = |variants: Vec<Plan>| variants.into_iter().map(measure).collect();
-    if let Some(bottleneck) = find(plan, &metrics(plan, outcome), &[], &Resource::ALL, measure_all) {
-        bottleneck.store(&mut outcome.figures);
-    }
+    outcome.measurements.bottleneck = find(plan, &metrics(plan, outcome), &[], &Resource::ALL, measure_all);
 }
 
 /// Tries each of the `candidates` that `plan` limits. `original` holds the metrics of `plan`, and `measure` returns

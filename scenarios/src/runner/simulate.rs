@@ -174,7 +174,7 @@ mod tests {
         );
         let outcome = run_tolerating(&plan, 0);
         assert!(
-            outcome.measurements().ended_early_after_us.is_some() && outcome.intended < 2_000,
+            outcome.measurements.ended_early_after_us.is_some() && outcome.intended < 2_000,
             "{}",
             outcome.intended
         );
@@ -190,7 +190,7 @@ mod tests {
         ] {
             let outcome = run_tolerating(&plan(settings, &[]), tolerated);
             assert!(
-                outcome.measurements().ended_early_after_us.is_none() && outcome.dispatched < 4_000,
+                outcome.measurements.ended_early_after_us.is_none() && outcome.dispatched < 4_000,
                 "{settings}"
             );
         }
@@ -200,6 +200,6 @@ mod tests {
     fn a_loss_that_a_retry_overcomes_does_not_end_a_run() {
         let outcome = run_tolerating(&plan("links.loss_per_mille=50 registry.tries=9", &[]), 0);
         assert_eq!(outcome.dispatched, 4_000);
-        assert!(outcome.measurements().ended_early_after_us.is_none());
+        assert!(outcome.measurements.ended_early_after_us.is_none());
     }
 }

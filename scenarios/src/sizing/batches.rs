@@ -40,7 +40,7 @@ impl Batch {
 
 /// The batches of a run with steady traffic. `None` if the run is too small, or has no time series.
 pub fn split(outcome: &Outcome) -> Option<[Batch; BATCHES]> {
-    let measurements = outcome.measurements();
+    let measurements = outcome.readings();
     let Shape::Rates(series) = &measurements.series.throughput?.shape else { return None };
     let offered = series.get("offered")?;
     let measured = measurements.throughput?.offered;

@@ -149,6 +149,14 @@ impl LimitUse {
         self.most = self.most.max(used);
     }
 
+    /// Keeps whichever has used more of its limit. On a tie it keeps the smaller limit, so that the order of runs makes no
+    /// difference.
+    pub(crate) fn keep_fuller(&mut self, other: Self) {
+        if other.cmp_share_used(self).then(self.limit.cmp(&other.limit)).is_gt() {
+            *self = other;
+        }
+    }
+
     /// Compares the fractions of their limits that the two have used.
     pub fn cmp_share_used(&self, other: &Self) -> Ordering {
         // Cross-multiply to compare exactly. A limit of 0 counts as 1.
@@ -178,6 +186,13 @@ pub fn first_difference(
     Some(Difference { name: name.clone(), left: left.get(name).cloned(), right: right.get(name).cloned() })
 }
 
+#[doc(hidden)]
+pub fn add_counts<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
+    for (key, count) in from {
+        *into.entry(*key).or_default() += count;
+    }
+}
+
 /// Inserts a row, or combines it cell by cell with the row that has the same key.
 pub fn add_row(rows: &mut BTreeMap<u64, Vec<Cell>>, key: u64, row: Vec<Cell>) {
     match rows.get_mut(&key) {
@@ -196,13 +211,7 @@ impl Cell {
     fn combine(&mut self, other: Self) {
         match (self, other) {
             (Self::Count(count), Self::Count(other_count)) => *count += other_count,
-            (Self::Limit(used), Self::Limit(other_use)) => {
-                // On a tie, keep the smaller limit, so that the result does not depend on the order.
-                let tie_break = used.limit.cmp(&other_use.limit);
-                if other_use.cmp_share_used(used).then(tie_break).is_gt() {
-                    *used = other_use;
-                }
-            }
+            (Self::Limit(used), Self::Limit(other_use)) => used.keep_fuller(other_use),
             (Self::Longest { ns }, Self::Longest { ns: other_ns }) => *ns = other_ns.max(*ns),
             _ => unreachable!("a column holds cells of one kind"),
         }

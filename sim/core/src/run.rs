@@ -90,7 +90,7 @@ pub fn run_recorded(
 /// violations so far, but the checks for the end of a run are skipped.
 pub fn run_within(plan: &Plan, options: RunOptions, tolerance: Tolerance) -> Result<Outcome, RunError> {
     let mut outcome = run_with(plan, options, Inquiry::Losses(tolerance), Logs::Ignored)?.outcome;
-    if outcome.measurements().ended_early_after_us.is_some() {
+    if outcome.measurements.ended_early_after_us.is_some() {
         outcome.cut = None;
     }
     Ok(outcome)

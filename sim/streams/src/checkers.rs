@@ -44,7 +44,7 @@ impl StreamsMonitor {
     pub fn new(
         plan: &Arc<Plan>,
         names: &Names,
-        invariants: Vec<(About, Box<dyn Monitor>)>,
+        invariants: Vec<(About, Option<Box<dyn Monitor>>)>,
         selection: &InvariantSelection,
     ) -> Self {
         let invariants = invariants.into_iter().filter(|(about, _)| selection.takes(about.id, about.kind));
@@ -68,7 +68,7 @@ impl StreamsMonitor {
     }
 }
 
-impl ledger::Monitor for StreamsMonitor {
+impl ledger::EventReader for StreamsMonitor {
     fn outlasts_work(&self) -> bool {
         true
     }

@@ -13,6 +13,7 @@ use groundhog_core::figures::Figure;
 use groundhog_core::invariants::View;
 use groundhog_core::invariants::findings::Findings;
 use groundhog_core::ledger::mask::EventMask;
+use groundhog_core::metrics::Measurements;
 use groundhog_core::outcome::Violation;
 use groundhog_core::units::{NodeId, SimTime};
 use std::ops::Deref;
@@ -29,6 +30,8 @@ pub trait Monitor: Send {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found);
     /// Called at the end of the run, unless the run was cut short.
     fn end(&mut self, _: &Now<'_>, _: &mut Found) {}
+    /// Records what it has measured for Groundhog's own reports. Called before [`Self::figures`].
+    fn measure(&self, _: &mut Measurements) {}
     /// Its metrics, in display order.
     fn figures(&mut self, _: &Now<'_>) -> Vec<(&'static str, Figure)> {
         Vec::new()

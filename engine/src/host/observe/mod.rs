@@ -10,7 +10,6 @@ mod alert;
 #[doc(hidden)]
 pub mod commit;
 #[doc(hidden)]
-#[expect(missing_docs, reason = "it is internal")]
 pub mod encode;
 
 pub use alert::Alert;

@@ -39,7 +39,7 @@ impl TimeWindow<'_> {
     /// `figure` holds the percentiles. Returns `None` if no message in the window has a latency.
     pub(super) fn latency_chart(&self, figure: &Figure, thresholds: &Thresholds<'_>) -> Option<Plot> {
         let Shape::Longest(series) = &figure.shape else { return None };
-        let messages = self.outcome.measurements().series.messages;
+        let messages = &self.outcome.periods.messages;
         let is_visible = |message: &&Span| message.length_ns() > 0 && message.until.0 <= self.until_ns;
         let messages = thin(messages.iter().filter(is_visible).collect(), self.until_ns);
         let values_ns = || messages.iter().map(|message| message.length_ns());
@@ -67,7 +67,7 @@ impl TimeWindow<'_> {
     fn classes<'m>(&self, messages: &[&'m Span]) -> Vec<&'m str> {
         let classes: BTreeSet<&str> = messages.iter().map(|message| message.label.as_str()).collect();
         let mut classes = Vec::from_iter(classes);
-        if let Some(table) = self.outcome.measurements().latency {
+        if let Some(table) = self.outcome.readings().latency {
             classes.sort_by_key(|class| table.get_index_of(*class));
         }
         classes

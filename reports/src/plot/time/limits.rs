@@ -6,7 +6,6 @@ use super::{TimeWindow, has_data, staircase};
 use crate::plot::theme::{FAILED, SERIES};
 use crate::plot::{Axis, Band, Line, Marker, Plot, Y_TICKS, to_f64};
 use groundhog_core::figures::Shape;
-use groundhog_core::metrics::TIMELINE;
 use std::cmp::Reverse;
 
 /// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
@@ -53,7 +52,7 @@ impl TimeWindow<'_> {
         let to_millionths =
             |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
         // Each series holds the highest sample of each slice, or 0 if the slice has none.
-        let sampled_limits = self.outcome.measurements().series.gauge_samples.map(|figure| &figure.shape);
+        let sampled_limits = self.outcome.readings().series.gauge_samples.map(|figure| &figure.shape);
         if let Some(Shape::Longest(samples_by_id)) = sampled_limits
             && let Some(samples) = samples_by_id.get(id)
         {
@@ -69,7 +68,7 @@ impl TimeWindow<'_> {
     /// Marks each period that a metric reports, such as a stall, with a thin band along the top.
     fn mark_periods(&self, plot: &mut Plot) {
         let top = plot.y_axis.until;
-        for figure in self.outcome.figures.values().filter(|figure| figure.unit != TIMELINE) {
+        for figure in self.outcome.figures.values() {
             let Shape::Spans(spans) = &figure.shape else { continue };
             plot.bands.extend(spans.iter().map(|span| Band {
                 colour: FAILED,

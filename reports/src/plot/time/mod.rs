@@ -20,7 +20,7 @@ use crate::format::{count, round_duration};
 use crate::report::Run;
 use crate::requirement::{Charted, RequirementResult};
 use groundhog_core::figures::{ByName, Figure, Shape};
-use groundhog_core::metrics::measurements::TimeSeries;
+use groundhog_core::metrics::readings::TimeSeries;
 use groundhog_core::metrics::slices::MAX_SLICES;
 use groundhog_core::metrics::{BACKLOG_OVER_TIME, GAUGE_SAMPLES, LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
 use groundhog_core::outcome::Outcome;
@@ -57,7 +57,7 @@ pub(crate) fn messages_over_time(
     requirements: &[RequirementResult],
 ) -> TimeCharts {
     let (_, outcome) = run;
-    let TimeSeries { throughput, latency, backlog, .. } = outcome.measurements().series;
+    let TimeSeries { throughput, latency, backlog, .. } = outcome.readings().series;
     let window = TimeWindow::covering(run, throughput.into_iter().chain(latency));
     let on = |quantity| Thresholds::on(quantity, requirements);
     let mut plots = Vec::new();

@@ -16,15 +16,20 @@ use groundhog_streams::benchmark_plans;
 /// A time series has one value for each slice of 0.1 s.
 const SLICE_NS: u64 = NS_PER_S / 10;
 
-/// The charts of a run of 1,000 slices with these metrics. `Shape::Rates` holds a count for each slice, and
-/// `Shape::Longest` a maximum.
-fn charts(build_charts: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
+/// A run of 1,000 slices with these metrics. `Shape::Rates` holds a count for each slice, and `Shape::Longest` a maximum.
+fn outcome_with(figures: Vec<(&'static str, Shape)>) -> Outcome {
     let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
-    let outcome =
-        Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() };
+    Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() }
+}
+
+fn charts_of(build_charts: fn(Run<'_>) -> TimeCharts, outcome: &Outcome) -> TimeCharts {
     // Any plan will do, because the outcome has no faults to look up in it.
     let plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
-    build_charts((&plan, &outcome))
+    build_charts((&plan, outcome))
+}
+
+fn charts(build_charts: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
+    charts_of(build_charts, &outcome_with(figures))
 }
 
 /// A limit of 100 with a peak use of 50, and with this use in each slice.
@@ -115,9 +120,9 @@ fn a_latency_percentile_is_a_line_that_stops_while_nothing_is_delivered() {
         from: SimTime(at_ns),
         until: SimTime(at_ns + latency_ns),
     };
-    let messages = Shape::Spans([("control", 0, 10), ("mail", 2 * SLICE_NS, 100)].map(message).into());
-    let figures = vec![(LATENCY_OVER_TIME, latency), ("groundhog-latency-samples", messages)];
-    let plots = charts(|run| messages_over_time(run, &[], &[]), figures).plots;
+    let mut outcome = outcome_with(vec![(LATENCY_OVER_TIME, latency)]);
+    outcome.periods.messages = [("control", 0, 10), ("mail", 2 * SLICE_NS, 100)].map(message).into();
+    let plots = charts_of(|run| messages_over_time(run, &[], &[]), &outcome).plots;
     let [control, mail, before, after] = &plots[0].lines[..] else { panic!("two classes and two steps") };
     assert_eq!((control.name.as_str(), &control.dots[..]), ("control", &[(10.0, 1.0)][..]));
     assert_ne!(control.colour, mail.colour);

@@ -3,12 +3,12 @@
 //! The values are arbitrary but fixed for each seed. Together they fill every part of a report.
 
 use groundhog_core::latency::Latency;
+use groundhog_core::metrics::measurements::RunPeriods;
 use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, When};
 use groundhog_core::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 use groundhog_engine::streams::key::Class;
 use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
 use groundhog_sim::figures::{ByName, Cell, Figure, LimitUse, Shape, Span};
-use groundhog_sim::metrics::TIMELINE;
 use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
 use groundhog_sim::plan::{Action, Crypto, DiskProfile, Entry, Plan};
 use groundhog_sim::protections::streams::Streams;
@@ -144,7 +144,6 @@ pub fn passing_outcome(seed: u64) -> Outcome {
     ]);
     let crash =
         Span { label: "process crash, node 1".to_owned(), from: SimTime(300 * MS), until: SimTime(350 * MS) };
-    let crashes = ("groundhog-periods-of-crash", Figure::new("Faults", TIMELINE, Shape::Spans(vec![crash])));
     Outcome {
         probing_events: 0,
         account: Default::default(),
@@ -165,7 +164,9 @@ pub fn passing_outcome(seed: u64) -> Outcome {
         losses,
         arrived: 18_324,
         slice_ns: SLICE_NS,
-        figures: [("traffic", traffic), crashes].into_iter().chain(other_metrics(&mut rng)).collect(),
+        figures: [("traffic", traffic)].into_iter().chain(other_metrics(&mut rng)).collect(),
+        measurements: Default::default(),
+        periods: RunPeriods { faults: [("crash", vec![crash])].into(), ..RunPeriods::default() },
         cut: None,
     }
 }

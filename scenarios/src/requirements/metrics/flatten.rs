@@ -9,8 +9,7 @@ use groundhog_core::metrics::capacity::{RECOVERY, UTILISATION};
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
 use groundhog_core::metrics::estimate::Estimate;
-use groundhog_core::metrics::measurements::{Measurements, Throughput};
-use groundhog_core::metrics::stored;
+use groundhog_core::metrics::readings::{Readings, Throughput};
 use groundhog_core::outcome::account::{Loss, Period, Share};
 use groundhog_core::plan::traffic::log::SENDING_NODES;
 use groundhog_reports::Totals;
@@ -52,21 +51,26 @@ impl Metrics {
     /// Counts are averaged over the seeds, latencies are pooled, and gauges keep the highest peak.
     pub fn of(totals: &Totals) -> Self {
         let seeds = totals.seeds.max(1) as f64;
-        let measured = totals.measurements();
+        let measured = totals.readings();
         let throughput = measured.throughput.unwrap_or_default();
         let has_ended_early = measured.ended_early_after_us.is_some();
-        let always_rising = measured.rising_gauges.iter().filter(|(_, runs)| *runs == totals.seeds);
+        let always_rising = measured.rising_gauges.iter().filter(|(_, runs)| **runs == totals.seeds);
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
             measured_s: throughput.window_us as f64 / 1e6 / seeds,
             is_overloaded: measured.is_overloaded(totals.seeds),
             has_ended_early,
             peak_backlog: measured.peak_backlog.unwrap_or(0),
-            rising: always_rising.map(|(gauge, _)| gauge).collect(),
-            met_traffic: measured.met_traffic.iter().map(|(kind, times)| (kind, times > 0)).collect(),
+            rising: always_rising.map(|(gauge, _)| *gauge).collect(),
+            met_traffic: measured
+                .met_traffic
+                .iter()
+                .flatten()
+                .map(|(kind, times)| (*kind, *times > 0))
+                .collect(),
             footprint: measured.footprint.unwrap_or_default(),
             by_node: measured.by_node.clone(),
-            fault_sizes: measured.fault_sizes.clone(),
+            fault_sizes: measured.fault_sizes.observed(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
             adjustments: totals.setup.adjustments.clone(),
             account: totals.account.clone(),
@@ -101,7 +105,7 @@ impl Metrics {
     }
 
     /// Marks the values that are not exact, and those without a count that cover only the measured time.
-    fn qualify(&mut self, measured: &Measurements<'_>, measured_messages: u64) {
+    fn qualify(&mut self, measured: &Readings<'_>, measured_messages: u64) {
         for (name, measurement) in &mut self.by_name {
             let Estimate { range, is_lower_bound, .. } = measured.estimate(name.trim_end_matches("[0]"), 0);
             measurement.is_lower_bound |= is_lower_bound;
@@ -163,7 +167,7 @@ impl Metrics {
                 // `add_traffic` adds these under names such as `goodput` and `p99`.
                 THROUGHPUT | STEADY_LATENCY | REFUSED_MESSAGES => {}
                 // Settings only echo the configuration.
-                _ if stored::is_internal(id) || total.figure.unit == SETTING => {}
+                _ if total.figure.unit == SETTING => {}
                 BACKLOG => self.add_figure(id, &total.figure.shape, period, totals),
                 _ => self.add_figure(id, &total.figure.shape, whole_run, totals),
             }
@@ -171,7 +175,7 @@ impl Metrics {
     }
 
     /// Adds what the runs without a kind of fault have saved.
-    fn add_effects(&mut self, measured: &Measurements<'_>, whole_run: Basis) {
+    fn add_effects(&mut self, measured: &Readings<'_>, whole_run: Basis) {
         for effect in &measured.effects {
             let id = format!("{EFFECT_PREFIX}{}", effect.kind);
             self.effects.insert(id.clone(), (effect.traced, effect.removal));
@@ -188,7 +192,7 @@ impl Metrics {
     }
 
     /// Adds the names that requirements use most. `basis` is that of `period`, which stands for the measured time.
-    fn add_traffic(&mut self, measured: &Measurements<'_>, period: Period, basis: Basis) {
+    fn add_traffic(&mut self, measured: &Readings<'_>, period: Period, basis: Basis) {
         let missing = self.account.share_in(period, |_| true).messages;
         let delivered = basis.messages - missing;
         let named_period = self.if_among_others(period);

@@ -10,7 +10,7 @@ use groundhog_core::metrics::by_node::NodeLoads;
 use groundhog_core::metrics::capacity::fault_size::FaultSize;
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::summary::FaultEffect;
-use groundhog_core::metrics::measurements::Footprint;
+use groundhog_core::metrics::readings::Footprint;
 use groundhog_core::outcome::account::{MessageAccount, Period};
 use groundhog_core::protection::limit::LimitRefusal;
 use groundhog_sim::figures::LimitUse;

@@ -71,7 +71,7 @@ impl ObservedRun {
             }
         }));
         let outcome = run(&plan, options).expect("the plan runs");
-        let reported = outcome.measurements().effects.into_iter().map(|effect| (effect.kind, effect.traced));
+        let reported = outcome.readings().effects.into_iter().map(|effect| (effect.kind, effect.traced));
         let events = Vec::from_iter(receiver.try_iter());
         let latencies_ns = BTreeMap::from_iter(events.iter().copied());
         let final_events = events.iter().filter(|(message, ns)| latencies_ns[message] == *ns);

@@ -11,6 +11,7 @@ use super::{Deviation, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::cases;
 use crate::figures::Figure;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
+use crate::metrics::Measurements;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::Plan;
 
@@ -63,6 +64,7 @@ pub struct CheckerCounts {
     pub counts_cases: bool,
     /// Metrics with their ids.
     pub figures: Vec<(&'static str, Figure)>,
+    pub measurements: Measurements,
 }
 
 struct RunningChecker<C> {
@@ -163,7 +165,7 @@ impl<C: Checker> Checkers<C> {
             if is_complete {
                 checker.check_end(context, violations);
             }
-            let CheckerCounts { findings, counts_cases, figures } = checker.counts(context);
+            let CheckerCounts { findings, counts_cases, figures, measurements } = checker.counts(context);
             let invariant = findings.invariant;
             if LASTING.contains(&invariant) && violation_count == 0 {
                 lasting.push(checker);
@@ -191,6 +193,7 @@ impl<C: Checker> Checkers<C> {
             }
             cases::add_skip_reasons(outcome, &findings.skip_reasons);
             outcome.figures.extend(figures);
+            outcome.measurements.add(measurements);
         }
         outcome.figures.extend(cases::figures(&all_cases));
         *self = Self::new(lasting);

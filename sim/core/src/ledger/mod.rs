@@ -1,6 +1,6 @@
 //! The events of a run.
 //!
-//! The ledger passes every event once, in order, to the fingerprint and to the protection's `Monitor`, which
+//! The ledger passes every event once, in order, to the fingerprint and to the protection's `EventReader`, which
 //! runs the checkers. With each event, the checkers get a `View`.
 //!
 //! A run whose timeline is wanted also has a *sink*: a callback that receives each event as a `Line`, with
@@ -52,7 +52,7 @@ use std::any::Any;
 use view::View;
 
 /// The ledger's single connection to a protection. It receives every event and produces the outcome.
-pub trait Monitor: Send {
+pub trait EventReader: Send {
     /// Reads one event, and appends any violations to `violations`.
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>);
     /// Reads a value that `node` shows to the checkers without recording an event. The default ignores it.
@@ -72,7 +72,7 @@ pub trait Monitor: Send {
     fn backlog(&self) -> u64 {
         0
     }
-    /// Whether it still reads events and observations after [`Monitor::finish`].
+    /// Whether it still reads events and observations after [`EventReader::finish`].
     fn outlasts_work(&self) -> bool {
         false
     }
@@ -85,7 +85,7 @@ pub trait Monitor: Send {
 /// The readers of a run's events. A protection supplies them to check and describe those events.
 pub struct Readers {
     /// Runs the checkers.
-    pub monitor: Box<dyn Monitor>,
+    pub monitor: Box<dyn EventReader>,
     /// The names to use in a timeline.
     pub names: Names,
     /// Determines which traffic an event is about, so that a timeline can be filtered.
@@ -139,7 +139,7 @@ impl Ledger {
         self.sink.is_some()
     }
 
-    /// See [`Monitor::backlog`].
+    /// See [`EventReader::backlog`].
     pub(crate) fn backlog(&self) -> u64 {
         self.readers.monitor.backlog()
     }
@@ -149,7 +149,7 @@ impl Ledger {
         &self.violations
     }
 
-    /// See [`Monitor::observation`].
+    /// See [`EventReader::observation`].
     pub(crate) fn observe(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
         if !self.is_finished {
             self.readers.monitor.observation(at, node, value, view);

@@ -1,17 +1,12 @@
 //! Measures the messages and the limits of each hub, which the totals of a whole network would hide.
 
 use super::gauge::FULL_BY_DESIGN;
-use super::stored::metric_id;
-use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
+use crate::figures::{ByName, Figure, LimitUse, Shape};
 use crate::ledger::causes::Trail;
 use crate::plan::{NodeRole, Plan};
 use crate::units::NodeId;
 use std::collections::BTreeMap;
 use std::fmt;
-
-/// The ids of its figures start with this, and go on with [`GAUGE`] or a name from [`End::KINDS`].
-pub(super) const PREFIX: &str = "groundhog-by-node-";
-const GAUGE: &str = "use-of-";
 
 /// The node under which a message is counted. A message between two hubs is counted under both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,19 +15,6 @@ pub enum End {
     ToHub(u16),
     /// Neither end is a hub.
     ToNode(u16),
-}
-
-impl End {
-    const KINDS: [&str; 3] = ["from-hub-", "to-hub-", "to-node-"];
-
-    /// The index of its kind, and its number.
-    const fn parts(self) -> (usize, u16) {
-        match self {
-            Self::FromHub(hub) => (0, hub),
-            Self::ToHub(hub) => (1, hub),
-            Self::ToNode(node) => (2, node),
-        }
-    }
 }
 
 impl fmt::Display for End {
@@ -46,7 +28,7 @@ impl fmt::Display for End {
 }
 
 /// The messages of one class at one [`End`], in the measured time.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClassLoad {
     /// The deliveries inside that time, whenever their messages were offered.
     pub completed: u64,
@@ -56,41 +38,33 @@ pub struct ClassLoad {
     pub undelivered: u64,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeLoads {
     pub messages: BTreeMap<(End, &'static str), ClassLoad>,
-    /// By hub, the gauge that came closest to its limit.
-    pub fullest: BTreeMap<u16, (&'static str, LimitUse)>,
+    /// By hub and gauge.
+    pub(super) peaks: BTreeMap<(u16, &'static str), LimitUse>,
 }
 
 impl NodeLoads {
-    /// Adds the rows of a figure whose id starts with [`PREFIX`].
-    pub(super) fn read(&mut self, id: &'static str, rows: &BTreeMap<u64, Vec<Cell>>) {
-        let name = &id[PREFIX.len()..];
-        for (number, cells) in rows {
-            let number = *number as u16;
-            match cells[..] {
-                [Cell::Limit(used)] if let Some(gauge) = name.strip_prefix(GAUGE) => {
-                    let fullest = self.fullest.entry(number).or_insert((gauge, used));
-                    if used.cmp_share_used(&fullest.1).is_gt() {
-                        *fullest = (gauge, used);
-                    }
-                }
-                [
-                    Cell::Count(completed),
-                    Cell::Count(delivered),
-                    Cell::Count(latency_us),
-                    Cell::Count(undelivered),
-                ] => {
-                    let load = ClassLoad { completed, delivered, latency_us, undelivered };
-                    for end in [End::FromHub(number), End::ToHub(number), End::ToNode(number)] {
-                        let class = name.strip_prefix(End::KINDS[end.parts().0]);
-                        self.messages.extend(class.map(|class| ((end, class), load)));
-                    }
-                }
-                _ => {}
-            }
+    pub(super) fn add(&mut self, other: Self) {
+        for (key, load) in other.messages {
+            let total = self.messages.entry(key).or_default();
+            total.completed += load.completed;
+            total.delivered += load.delivered;
+            total.latency_us += load.latency_us;
+            total.undelivered += load.undelivered;
         }
+        for (key, used) in other.peaks {
+            self.peaks.entry(key).or_insert(used).keep_fuller(used);
+        }
+    }
+
+    /// The gauge of a hub that came closest to its limit, or the first of several.
+    pub fn fullest(&self, hub: u16) -> Option<(&'static str, LimitUse)> {
+        let gauges = self.peaks.iter().filter(|((owner, _), _)| *owner == hub);
+        gauges
+            .map(|((_, gauge), used)| (*gauge, *used))
+            .min_by(|(_, left), (_, right)| right.cmp_share_used(left))
     }
 }
 
@@ -130,30 +104,17 @@ impl NodeMeter {
         }
     }
 
-    /// Adds its tables to `figures`, which already hold the limit of each gauge.
-    pub fn finish(self, figures: &mut ByName<Figure>) {
+    /// `figures` holds the limit of each gauge.
+    pub fn finish(self, figures: &ByName<Figure>) -> NodeLoads {
+        let mut peaks = BTreeMap::new();
         for ((gauge, hub), most) in self.peaks {
             if let Some(&Shape::Limit { used, .. }) = figures.get(gauge).map(|figure| &figure.shape)
                 && used.limit > 0
                 && !FULL_BY_DESIGN.contains(&gauge)
             {
-                let cells = vec![Cell::Limit(LimitUse { most, ..used })];
-                add_row(figures, &format!("{GAUGE}{gauge}"), &["peak"], hub, cells);
+                peaks.insert((hub, gauge), LimitUse { most, ..used });
             }
         }
-        for ((end, class), load) in self.messages {
-            let (kind, number) = end.parts();
-            let columns = &["completed", "delivered", "latency-us", "undelivered"];
-            let cells = [load.completed, load.delivered, load.latency_us, load.undelivered].map(Cell::Count);
-            add_row(figures, &format!("{}{class}", End::KINDS[kind]), columns, number, cells.into());
-        }
-    }
-}
-
-fn add_row(figures: &mut ByName<Figure>, name: &str, columns: &'static [&str], key: u16, cells: Vec<Cell>) {
-    let empty = || Figure::new("By node", "node", Shape::Table { columns, rows: BTreeMap::new() });
-    if let Shape::Table { rows, .. } = &mut figures.entry(metric_id(PREFIX, name)).or_insert_with(empty).shape
-    {
-        rows.insert(key.into(), cells);
+        NodeLoads { messages: self.messages, peaks }
     }
 }

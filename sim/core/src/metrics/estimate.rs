@@ -30,6 +30,44 @@ impl TimeRange {
     }
 }
 
+/// The [`TimeRange`]s of one or more runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RangeTotal {
+    pub at_least_ns: u64,
+    pub at_most_ns: u64,
+    pub probed_runs: u64,
+    pub never_served_runs: u64,
+}
+
+impl From<TimeRange> for RangeTotal {
+    fn from(TimeRange { at_least_ns, at_most_ns, is_probed, is_never_served }: TimeRange) -> Self {
+        Self {
+            at_least_ns,
+            at_most_ns,
+            probed_runs: is_probed.into(),
+            never_served_runs: is_never_served.into(),
+        }
+    }
+}
+
+impl RangeTotal {
+    pub fn add(&mut self, other: Self) {
+        self.at_least_ns = self.at_least_ns.max(other.at_least_ns);
+        self.at_most_ns = self.at_most_ns.max(other.at_most_ns);
+        self.probed_runs += other.probed_runs;
+        self.never_served_runs += other.never_served_runs;
+    }
+
+    pub const fn range(&self) -> TimeRange {
+        TimeRange {
+            at_least_ns: self.at_least_ns,
+            at_most_ns: self.at_most_ns,
+            is_probed: self.probed_runs > 0,
+            is_never_served: self.never_served_runs > 0,
+        }
+    }
+}
+
 /// A measured number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]

@@ -32,6 +32,13 @@ impl Gauge {
         self.id
     }
 
+    /// Its peak and its limit, if `figures` has them.
+    #[doc(hidden)]
+    pub fn use_in(self, figures: &ByName<Figure>) -> Option<LimitUse> {
+        let Shape::Limit { used, .. } = figures.get(self.id)?.shape else { return None };
+        Some(used)
+    }
+
     /// Its metric, with the id.
     #[doc(hidden)]
     pub fn figure(self, used: LimitUse, over_time: Vec<u64>) -> (&'static str, Figure) {
@@ -39,7 +46,7 @@ impl Gauge {
     }
 }
 
-pub(super) struct Readings {
+pub(super) struct GaugeLog {
     gauge: Gauge,
     limit: u64,
     slices: Slices,
@@ -51,7 +58,7 @@ pub(super) struct Readings {
     is_sampled: bool,
 }
 
-impl Readings {
+impl GaugeLog {
     pub fn new(gauge: Gauge, limit: u64, slices: Slices) -> Self {
         Self { gauge, limit, slices, current: SortedMap::new(), peaks: Vec::new(), is_sampled: false }
     }
@@ -82,13 +89,13 @@ impl Readings {
 }
 
 /// Adds a metric for each gauge, and one with the time series of the sampled gauges.
-pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>) {
+pub(super) fn add_figures(gauges: ByName<GaugeLog>, figures: &mut ByName<Figure>) {
     let mut samples = ByName::default();
     for (id, mut readings) in gauges {
         // The last slice holds a peak, which can exceed the final level. Add a slice to show that level.
         let next_slice = readings.peaks.len().min(MAX_SLICES - 1);
         readings.extend_to(next_slice);
-        let Readings { gauge, limit, peaks: mut over_time, is_sampled, .. } = readings;
+        let GaugeLog { gauge, limit, peaks: mut over_time, is_sampled, .. } = readings;
         let used = LimitUse { most: over_time.iter().copied().max().unwrap_or(0), limit };
         if is_sampled {
             // Charts draw samples as dots rather than as a level, so the series moves to a separate metric.

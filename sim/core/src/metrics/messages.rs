@@ -56,7 +56,7 @@ pub struct Messages {
     pub(super) by_node: Option<NodeMeter>,
     pub busy: BusyTimes,
     /// The stages of the messages offered in the window.
-    stages: Groups,
+    pub(super) stages: Groups,
     pub(super) backlog: Backlog,
     /// Throughput and latency over time.
     pub(super) series: MessageSeries,
@@ -356,7 +356,6 @@ impl Messages {
         }
         figures.push(backlog_over_time);
         figures.extend(std::mem::take(&mut self.series).figures());
-        figures.extend(self.stages.figures());
         figures
     }
 }

@@ -7,7 +7,7 @@ use super::gauge::{self, Gauge};
 use super::messages::{Messages, Settled, class_of};
 use super::outages::Outages;
 use super::slices::Slices;
-use super::{FOOTPRINT, Failure, FailureKind, Instrument, Measurements, Metrics, Move, UnseenRecovery};
+use super::{FOOTPRINT, Failure, FailureKind, Instrument, Metrics, Move, UnseenRecovery};
 use crate::figures::{ByName, Figure, Shape};
 use crate::ledger::causes::{Causes, Trail};
 use crate::ledger::event::Event;
@@ -126,9 +126,11 @@ impl Meter {
         mut self,
         outcome: &mut Outcome,
         idle_faults: &SortedSet<FaultId>,
-        footprint: impl FnOnce(u64, &Measurements<'_>) -> Figure,
+        footprint: impl FnOnce(u64, &ByName<Figure>) -> Figure,
     ) -> Vec<UnseenRecovery> {
         let Metrics { slices, mut messages, gauges, settings, memory_per_record, .. } = self.metrics;
+        outcome.measurements.stages = messages.stages.totals();
+        outcome.periods.messages = messages.series.take_samples();
         let mut common = ByName::from_iter(messages.figures(outcome.covered));
         // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
@@ -142,12 +144,11 @@ impl Meter {
         let figures = &mut outcome.figures;
         figures.extend(common);
         if let Some(memory_per_record) = memory_per_record {
-            let measured = Measurements::read(figures.iter().map(|(id, figure)| (*id, figure)));
-            figures.insert(FOOTPRINT, footprint(memory_per_record, &measured));
+            figures.insert(FOOTPRINT, footprint(memory_per_record, figures));
         }
         self.instrument.finish(figures);
         if let Some(by_node) = messages.by_node.take() {
-            by_node.finish(figures);
+            outcome.measurements.by_node = by_node.finish(figures);
         }
         let unseen = messages.effects.finish(idle_faults, outcome);
         // These are the limits that differ from production.

@@ -28,6 +28,8 @@ mod messages;
 mod meter;
 mod percentiles;
 #[doc(hidden)]
+pub mod readings;
+#[doc(hidden)]
 pub mod record;
 mod samples;
 mod series;
@@ -48,8 +50,8 @@ pub use crate::ledger::spans::Site;
 pub(crate) use crate::ledger::totals::DISK_OPERATIONS;
 pub(crate) use crate::outcome::account::FailureKind;
 pub(crate) use capacity::RECOVERY;
+pub(crate) use capacity::Tolerance;
 pub(crate) use capacity::{CapacityMeter, LossLimit};
-pub(crate) use capacity::{FaultSize, Tolerance};
 pub(crate) use effects::{Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal};
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
 pub(crate) use estimate::{Estimate, TimeRange};
@@ -60,17 +62,20 @@ pub use journey::Failure;
 pub use journey::Keeper;
 #[doc(hidden)]
 pub use journey::WITHHELD;
+pub(crate) use measurements::Bottleneck;
 #[doc(hidden)]
 pub use measurements::Measurements;
-pub(crate) use measurements::{Bottleneck, Counts, Floods, Footprint, KindEffect, Throughput};
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
+#[doc(hidden)]
+pub use readings::Readings;
+pub(crate) use readings::{Counts, Floods, Footprint, KindEffect, Throughput};
 pub(crate) use record::MessageLog;
 pub(crate) use slices::MAX_SLICES;
+pub(crate) use stages::busy::BusyTimes;
 #[doc(hidden)]
 pub use stages::progress::Move;
 pub(crate) use stages::{Stage, StageTimes, TimeSpent};
-pub(crate) use stages::{busy::BusyTimes, groups::Sums as StageSums};
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::causes::{Causes, Trail};
@@ -79,7 +84,7 @@ use crate::ledger::loss::LossCause;
 use crate::ledger::spans::PeriodId;
 use crate::plan::Key;
 use crate::units::{MessageId, NodeId, SimTime};
-use gauge::Readings;
+use gauge::GaugeLog;
 use groundhog_engine::host::observe::BatchNumber;
 use messages::Messages;
 use slices::Slices;
@@ -105,8 +110,6 @@ pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
 /// covers as many consecutive slices as it needs to have ten samples above it, and each of them holds its value. It is 0 where
 /// that would take more than 24 slices.
 pub const LATENCY_OVER_TIME: &str = "latency-over-time";
-/// The unit of a metric whose spans only serve the charts of a single run. Totals omit it.
-pub const TIMELINE: &str = "timeline";
 /// The kind of a [`FaultEffect`] that is a flood from new accounts.
 pub const FLOOD: &str = "flood";
 /// The kind of a [`FaultEffect`] in which a node's full custody refuses mail.
@@ -169,7 +172,7 @@ pub struct Metrics {
     deciding: Option<(SimTime, MessageId)>,
     /// By node, the messages that wait for a batch, oldest first.
     committing: Vec<VecDeque<(BatchNumber, MessageId)>>,
-    gauges: ByName<Readings>,
+    gauges: ByName<GaugeLog>,
     /// A [`SETTING`] metric for each limit that differs from production.
     settings: ByName<Figure>,
     /// Set if the instrument has requested the [`FOOTPRINT`].
@@ -327,7 +330,7 @@ impl Metrics {
 
     /// Declares a gauge and the limit that applies to each node.
     pub fn declare(&mut self, gauge: Gauge, limit: u64) {
-        self.gauges.insert(gauge.id, Readings::new(gauge, limit, self.slices));
+        self.gauges.insert(gauge.id, GaugeLog::new(gauge, limit, self.slices));
     }
 
     /// Sets a node's reading of a gauge, if that was declared. A crash resets it to zero.

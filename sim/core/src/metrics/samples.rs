@@ -3,8 +3,7 @@
 //! Of the messages of one class that arrive in one slice with similar latencies, only the slowest is kept. Every
 //! outlier therefore appears, however much traffic there is.
 
-use super::TIMELINE;
-use crate::figures::{Figure, Shape, Span};
+use crate::figures::Span;
 use crate::sorted::SharedSort;
 use crate::units::SimTime;
 
@@ -45,7 +44,7 @@ impl LatencySamples {
         }
     }
 
-    pub fn figure(self) -> Figure {
+    pub fn into_spans(self) -> Vec<Span> {
         let span = |Sample { class, delivered_at, latency_ns }| Span {
             label: class.to_owned(),
             from: SimTime(delivered_at.0 - latency_ns),
@@ -53,6 +52,6 @@ impl LatencySamples {
         };
         let mut spans = Vec::from_iter(self.samples.into_iter().map(span));
         spans.order_by_key(|span| span.from);
-        Figure::new("Delivered messages", TIMELINE, Shape::Spans(spans))
+        spans
     }
 }

@@ -8,9 +8,8 @@ use super::percentiles::PercentileSeries;
 use super::samples::LatencySamples;
 use super::slices::Slices;
 use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
-use crate::figures::{ByName, Figure, Shape};
+use crate::figures::{ByName, Figure, Shape, Span};
 use crate::latency::LADDER;
-use crate::metrics::stored::LATENCY_SAMPLES;
 use crate::units::SimTime;
 
 /// The latency percentiles that have a time series.
@@ -90,6 +89,10 @@ impl MessageSeries {
         self.total_latency_ns[self.slices.index(delivered_at)] -= u128::from(latency_ns);
     }
 
+    pub fn take_samples(&mut self) -> Vec<Span> {
+        std::mem::take(&mut self.samples).into_spans()
+    }
+
     /// Builds the metrics over all messages, and those by class if there are classes.
     pub fn figures(self) -> Vec<(&'static str, Figure)> {
         let totals = self.total_latency_ns.iter().zip(&self.delivered.count);
@@ -109,7 +112,6 @@ impl MessageSeries {
         let mut figures = vec![
             (THROUGHPUT_OVER_TIME, Figure::new("Messages", "messages", Shape::Rates(throughput))),
             (LATENCY_OVER_TIME, Figure::new("Latency", "nanoseconds", Shape::Longest(latency))),
-            (LATENCY_SAMPLES, self.samples.figure()),
         ];
         if self.classes.is_empty() {
             return figures;

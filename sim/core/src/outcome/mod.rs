@@ -6,6 +6,7 @@ pub mod account;
 pub mod values;
 
 use crate::figures::{ByName, Figure};
+use crate::metrics::measurements::{Measurements, RunPeriods};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;
 use account::MessageAccount;
@@ -156,6 +157,10 @@ pub struct Outcome {
     /// All other metrics, by id.
     #[serde(rename = "figure")]
     pub figures: ByName<Figure>,
+    #[doc(hidden)]
+    pub measurements: Measurements,
+    #[doc(hidden)]
+    pub periods: RunPeriods,
     /// Why the run ended early, if it did.
     #[serde(rename = "why it was cut")]
     pub cut: Option<Cut>,

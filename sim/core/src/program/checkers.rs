@@ -1,4 +1,4 @@
-//! The [`Monitor`] of a program, which receives every event of a run.
+//! The [`EventReader`] of a program, which receives every event of a run.
 //!
 //! It passes the events to the program's invariants, and at the end builds the run's [`Outcome`] with
 //! its latency and refusal metrics.
@@ -12,7 +12,7 @@ use super::tested_topics::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
-use crate::ledger::Monitor;
+use crate::ledger::EventReader;
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::totals::RunTotals;
 use crate::metrics::Instrument;
@@ -95,7 +95,7 @@ impl ProgramMonitor {
     }
 }
 
-impl Monitor for ProgramMonitor {
+impl EventReader for ProgramMonitor {
     fn instrument(&self) -> Option<Box<dyn Any>> {
         let instrument: Box<dyn Instrument> = Box::new(ProgramInstrument { custom: None });
         Some(Box::new(instrument))

@@ -35,7 +35,7 @@ pub mod settle_time;
 pub mod survey;
 #[doc(hidden)]
 pub mod tested_topics;
-#[expect(missing_docs, reason = "it is internal")]
+#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 pub(crate) mod transport;
 mod work;
 #[doc(hidden)]

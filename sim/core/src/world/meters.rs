@@ -4,11 +4,11 @@ use super::cluster::Cluster;
 use super::nodes::NodeState;
 use super::pacer::Pacer;
 use super::timeline::Timeline;
+use crate::figures::{ByName, Figure};
 use crate::ledger::causes::Causes;
 use crate::ledger::event::Event;
-use crate::metrics::stored::MET_TRAFFIC;
 use crate::metrics::{
-    BusyTimes, CapacityMeter, LossLimit, Measurements, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
+    BusyTimes, CapacityMeter, LossLimit, MessageLog, Meter, Metrics, Tolerance, UnseenRecovery,
 };
 use crate::outcome::Outcome;
 use crate::plan::Plan;
@@ -92,11 +92,9 @@ impl Meters {
     ) {
         if let Some(mut meter) = self.messages.take() {
             self.message_log = meter.metrics.messages.log.take();
-            if let Some(figure) = self.capacity.exposure(cluster.plan, &meter, idle_faults) {
-                outcome.figures.insert(MET_TRAFFIC, figure);
-            }
-            let footprint = |memory_per_record, measured: &Measurements<'_>| {
-                let most_held = cluster.plan.protection.most_records(|gauge| measured.use_of(gauge));
+            outcome.measurements.met_traffic = self.capacity.exposure(cluster.plan, &meter, idle_faults);
+            let footprint = |memory_per_record, figures: &ByName<Figure>| {
+                let most_held = cluster.plan.protection.most_records(|gauge| gauge.use_in(figures));
                 cluster.storage.footprint(memory_per_record, most_held)
             };
             self.unseen_recoveries = meter.finish(outcome, idle_faults, footprint);

@@ -9,6 +9,7 @@ use std::fmt;
 
 groundhog_engine::events! {
     /// The signing and arrival of messages, as observed outside the engine.
+    #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
     Observed,
     /// The kind of an [`Observed`] event.
     ObservedKind;

@@ -7,7 +7,7 @@ use super::keys::REGISTRY;
 use super::{Config, RefusalKind};
 use groundhog_core::figures::{ByName, Figure};
 use groundhog_core::ledger::event::Event;
-use groundhog_core::metrics::{FOOTPRINT, Gauge, Instrument, Measurements, Metrics, row_of_maxima};
+use groundhog_core::metrics::{FOOTPRINT, Gauge, Instrument, Metrics, row_of_maxima};
 use groundhog_core::protection::{Content, Limit, Usage, Zero};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::memory::max_memory_bytes;
@@ -67,8 +67,7 @@ impl Instrument for RegistryInstrument {
     }
 
     fn finish(&mut self, figures: &mut ByName<Figure>) {
-        let measured = Measurements::read(figures.iter().map(|(id, figure)| (*id, figure)));
-        let Some(used) = measured.use_of(HELD_IDS) else { return };
+        let Some(used) = HELD_IDS.use_in(figures) else { return };
         // Expired ids fill the room that the others leave.
         let memory_bytes = max_memory_bytes(used.limit, self.signers.min(used.limit));
         let row = row_of_maxima(&["records", "memory"], &[used.most, memory_bytes]);

@@ -23,6 +23,7 @@ use crate::subject::Subject;
 use groundhog_core::cases::CaseCounts;
 use groundhog_core::invariants::checker::{Checker, CheckerCounts};
 use groundhog_core::ledger::mask::EventMask;
+use groundhog_core::metrics::Measurements;
 use groundhog_core::outcome::Violation;
 use groundhog_core::units::NodeId;
 
@@ -44,7 +45,8 @@ const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
 const NO_INVARIANT: &str = "";
 
 pub(super) struct MonitorChecker {
-    monitor: Box<dyn Monitor>,
+    /// `None` for an invariant whose results all come from the audit.
+    monitor: Option<Box<dyn Monitor>>,
     /// The kinds of events that the monitor receives.
     event_kinds: EventMask,
     /// Whether events of link-local transactions are withheld from the monitor.
@@ -54,20 +56,24 @@ pub(super) struct MonitorChecker {
 }
 
 impl MonitorChecker {
-    pub fn new(plan: &Plan, invariant: &'static str, mut monitor: Box<dyn Monitor>) -> Self {
+    pub fn new(plan: &Plan, invariant: &'static str, mut monitor: Option<Box<dyn Monitor>>) -> Self {
         // A namespace that limits its own message rate is exempt from the quota for link-local traffic.
         let namespace_limits_rate =
             plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
         let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
             || (namespace_limits_rate && invariant == OriginRate::ID);
-        let applies_to_plan = monitor.begin(plan);
-        let event_kinds = if applies_to_plan { monitor.reads() } else { EventMask::NONE };
+        let mut event_kinds = EventMask::NONE;
+        if let Some(monitor) = &mut monitor
+            && monitor.begin(plan)
+        {
+            event_kinds = monitor.reads();
+        }
         Self { monitor, event_kinds, skips_link_local, findings: Found::new(invariant) }
     }
 
     /// Wraps a monitor that only counts metrics or coverage points.
     pub fn without_invariant(plan: &Plan, monitor: Box<dyn Monitor>) -> Self {
-        Self::new(plan, NO_INVARIANT, monitor)
+        Self::new(plan, NO_INVARIANT, Some(monitor))
     }
 
     /// Processes what the monitor has just found. Each violation gets an explanation from the history of its
@@ -112,9 +118,10 @@ impl Checker for MonitorChecker {
         if self.skips_link_local && is_link_local {
             return;
         }
+        let Some(monitor) = &mut self.monitor else { return };
         self.findings.at = now.at;
         let checked_before = self.findings.core.cases.checked;
-        self.monitor.event(event, now, &mut self.findings);
+        monitor.event(event, now, &mut self.findings);
         self.findings.core.end_event(checked_before);
         if !self.findings.pending.is_empty() {
             self.report(now, violations);
@@ -145,9 +152,10 @@ impl Checker for MonitorChecker {
     }
 
     fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        let Some(monitor) = &mut self.monitor else { return };
         self.findings.at = now.at;
         let checked_before = self.findings.core.cases.checked;
-        self.monitor.end(now, &mut self.findings);
+        monitor.end(now, &mut self.findings);
         self.findings.core.end_event(checked_before);
         self.report(now, violations);
     }
@@ -158,6 +166,12 @@ impl Checker for MonitorChecker {
         // Built-in invariants all count their cases, so a count of zero is meaningful for them.
         let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == findings.invariant);
         let counts_cases = is_built_in || findings.cases != CaseCounts::default();
-        CheckerCounts { findings, counts_cases, figures: self.monitor.figures(now) }
+        let mut measurements = Measurements::default();
+        let mut figures = Vec::new();
+        if let Some(monitor) = &mut self.monitor {
+            monitor.measure(&mut measurements);
+            figures = monitor.figures(now);
+        }
+        CheckerCounts { findings, counts_cases, figures, measurements }
     }
 }

@@ -5,7 +5,6 @@
 //! until the checkers take it.
 
 use crate::coverage::CoveragePoint;
-use crate::invariants::audited;
 use groundhog_core::invariants::{InvariantKind, InvariantSelection};
 use groundhog_core::units::NodeId;
 use groundhog_core::words::plain;
@@ -43,19 +42,26 @@ pub enum Component {
     Defaults,
 }
 
-/// The id of the invariant that each component's mismatches violate, in the order of [`Component`].
+impl Component {
+    /// The id of the invariant that its mismatches violate.
+    pub const fn invariant(self) -> &'static str {
+        INVARIANTS[self as usize]
+    }
+}
+
+/// In the order of [`Component`].
 const INVARIANTS: [&str; 11] = [
-    audited::Scheduler::ID,
-    audited::References::ID,
-    audited::Reassembly::ID,
-    audited::Framing::ID,
-    audited::Namespace::ID,
-    audited::RelayInbox::ID,
-    audited::Verification::ID,
-    audited::Evidence::ID,
-    audited::Pipeline::ID,
-    audited::MailDrain::ID,
-    audited::Defaults::ID,
+    "links/scheduler",
+    "links/reference-tables",
+    "links/reassembly",
+    "links/framing",
+    "streams/namespace-window",
+    "streams/relay-inbox",
+    "streams/verification",
+    "streams/fork-evidence",
+    "links/pipeline",
+    "streams/mail-drain",
+    "streams/defaults",
 ];
 
 /// The comparisons of one component, over all nodes.

@@ -1,11 +1,9 @@
 //! The table of all streams invariants, with the injected bugs that each must detect. Every injected bug is
 //! assigned to one outcome invariant, and to at most one mechanism invariant.
-//!
-//! `groundhog list` and `groundhog explain` read only this table. It therefore also has placeholders, from
-//! the module `audited`, for the invariants that the reference models in `conformance` check.
 
 use super::prelude::Monitor;
 use super::*;
+use crate::conformance::Component;
 use groundhog_core::invariants::of_world::{READY, REST};
 use groundhog_core::invariants::{About, NoPanic, NoThread};
 use groundhog_core::world::liveness::space::SPACE;
@@ -16,40 +14,47 @@ use groundhog_engine::bugs::Bug;
 pub struct Entry {
     /// The invariant's id, kind and statement.
     pub about: About,
-    /// Creates a checker for one run.
-    pub build: fn() -> Box<dyn Monitor>,
+    /// Creates its monitor for one run. It has none if a reference model in `conformance` checks it.
+    pub build: Option<fn() -> Box<dyn Monitor>>,
     /// The injected bugs that it must detect in the self-test. Other bugs may violate it too.
     pub detects: &'static [Bug],
 }
 
-/// Builds `INVARIANTS` and an `ID` constant for each invariant. An entry has one of three forms:
+/// Builds `INVARIANTS` and an `ID` constant for each monitor. An entry has one of four forms:
 ///
 /// - `module::Type, Kind, "id", "statement", detects BugA BugB;`, in which the `detects` part is optional.
 /// - `module::Type = ABOUT, detects BugA BugB;`, for an invariant that another protection has too.
 /// - `universal::UniversalMonitor<Type>;`, for a protection-independent invariant, which supplies its own id
 ///   and statement.
+/// - `[Component], "statement", detects BugA BugB;`, for a mechanism that a reference model checks.
 macro_rules! invariants {
     ($(
-        $file:ident::$Invariant:ident $(<$Universal:ident>)? $(= $about:ident, detects $($shared_bug:ident)+)?
-            $(, $kind:ident, $id:literal, $states:literal $(, detects $($bug:ident)+)?)?;
+        $($file:ident::$Invariant:ident $(<$Universal:ident>)? $(= $about:ident, detects $($shared_bug:ident)+)?
+            $(, $kind:ident, $id:literal, $states:literal $(, detects $($bug:ident)+)?)?)?
+        $([$Component:ident], $rule:literal $(, detects $($component_bug:ident)+)?)?;
     )*) => {
         /// Every invariant, outcome invariants first.
         pub const INVARIANTS: &[Entry] = &[$(
-            Entry {
+            $(Entry {
                 // Each form of entry expands exactly one of these parts.
                 about: $($Universal::ABOUT)? $($about)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
-                build: || Box::<$file::$Invariant $(<$Universal>)?>::default(),
+                build: Some(|| Box::<$file::$Invariant $(<$Universal>)?>::default()),
                 detects: &[$($(Bug::$shared_bug),+)? $($($(Bug::$bug),+)?)?],
-            },
+            })?
+            $(Entry {
+                about: About { id: Component::$Component.invariant(), kind: InvariantKind::Mechanism, states: $rule },
+                build: None,
+                detects: &[$($(Bug::$component_bug),+)?],
+            })?,
         )*];
 
-        $($(
+        $($($(
             impl $file::$Invariant {
                 /// The invariant's id.
                 #[allow(dead_code, reason = "only tests name the private invariants")]
                 pub const ID: &'static str = $id;
             }
-        )?)*
+        )?)?)*
     };
 }
 
@@ -178,26 +183,26 @@ invariants! {
         "A node sends a signed transaction only after its sequence number is reserved on disk. One write reserves at least 64 numbers, \
          and a crash skips at most 64.",
         detects LeaseWrittenAfterExposure ResumedAtLastUsed;
-    audited::Scheduler, Mechanism, "links/scheduler",
+    [Scheduler],
         "A connection whose send buffer has room sends a frame exactly when its lane has credit and room in its window of 8 transfers. Control goes first, \
          except after 4 of its frames in a row, and the other classes take turns. False acknowledgements and excess credit are refused.",
         detects ClassSpreadOverChannels LaneWindow64;
-    audited::References, Mechanism, "links/reference-tables",
+    [References],
         "A sender refers to a delegation exactly while it holds a lease for it. A receiver evicts one only if its table is full and \
          the delegation was unused for 75 seconds. Neither table exceeds its size.",
         detects ReferenceTableLru;
-    audited::Reassembly, Mechanism, "links/reassembly",
+    [Reassembly],
         "A chunk is refused or ignored exactly when it is invalid, repeated or exceeds a limit. Completed and expired messages free \
          all of their memory, and the chunks of departed peers keep no connected peer out.",
         detects DepartedChunksKept TombstoneBeforeAdmission;
-    audited::Framing, Mechanism, "links/framing",
+    [Framing],
         "A malformed frame, chunk or mail is rejected for its defect before admission. A well-formed frame is never rejected as \
          malformed, a relay never rejects one as misaddressed, and a rejected frame returns its credit.";
-    audited::Namespace, Mechanism, "streams/namespace-window",
+    [Namespace],
         "The reference namespace numbers its payloads consecutively, and acts on exactly those that are new, within its window of 64 \
          and addressed to its current epoch. Starting an epoch leaves no file open, and the epoch never exceeds the number \
          of boots.";
-    audited::RelayInbox, Mechanism, "streams/relay-inbox",
+    [RelayInbox],
         "A carrier keeps the newest 64 mails of each inbox until they are fetched or expire, and refuses mail exactly when its budget \
          would be exceeded. A running node dispatches the mail that it admits, and does not admit it again while it waits to be taken.",
         detects RelayInboxEvicts;
@@ -217,19 +222,19 @@ invariants! {
     quota_charges::QuotaCharges, Mechanism, "streams/quota-charges",
         "Exactly the admitted transactions are charged: to their origin and class, for the length of their data, by the node's \
          monotonic clock. Only a declared namespace on its origin's own connection skips the message limit.";
-    audited::Verification, Mechanism, "streams/verification",
+    [Verification],
         "A frame or mail is admitted, forwarded or rejected exactly as its signed fields and the node's clock require. Mail is \
          judged as of its hold time. A relay changes only the hop's signature.";
-    audited::Evidence, Mechanism, "streams/fork-evidence",
+    [Evidence],
         "Every fork comes with evidence that the node has signed and that names both transactions. A third party can verify it, \
          and rejects it if it was altered.";
-    audited::Pipeline, Mechanism, "links/pipeline",
+    [Pipeline],
         "A lane takes its next frame without waiting for the disk, so that admissions share a batch, but reassembles nothing \
          while it holds 4 MiB of long messages beside the longest. Each admission is attributed to the connection that delivered it. An idle node has released every frame.";
-    audited::MailDrain, Mechanism, "streams/mail-drain",
+    [MailDrain],
         "A pass over the relay inbox tries every mail that is due, unless the node's custody is full or a limit refuses the mail's stream. Any other refusal, and each mail that is not due, \
          lets at most one more mail of its stream wait. Mail is retried only after a failed commit. A pass deletes exactly the mail that can never be delivered. An idle node has finished every pass and every take.";
-    audited::Defaults, Mechanism, "streams/defaults",
+    [Defaults],
         "The engine's default configuration and its fixed limits have their documented values.";
     directory::Directory, Mechanism, "store/directory",
         "After a durable batch without disk errors, the directory holds exactly the records that durable batches wrote, each in its \
@@ -253,9 +258,9 @@ pub fn by_id(id: &str) -> Option<&'static Entry> {
     INVARIANTS.iter().find(|invariant| invariant.about.id == id)
 }
 
-/// Every invariant with its checker for one run.
-pub(crate) fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
-    INVARIANTS.iter().map(|entry| (entry.about, (entry.build)())).collect()
+/// Every invariant with its monitor for one run.
+pub(crate) fn build_all() -> Vec<(About, Option<Box<dyn Monitor>>)> {
+    INVARIANTS.iter().map(|entry| (entry.about, entry.build.map(|build| build()))).collect()
 }
 
 /// The outcome invariant of an injected bug, if the world checks that itself.
@@ -304,7 +309,7 @@ mod tests {
             }
             // The engine reports the commit kinds and the engine kinds, so the checker must read none of
             // them.
-            let reads = (entry.build)().reads();
+            let reads = entry.build.expect("only mechanisms have a reference model")().reads();
             let commit = CommitKind::ALL.iter().map(|kind| *kind as u8);
             let engine = EngineKind::ALL.iter().map(|kind| *kind as u8);
             let reported = commit.chain(engine).find(|number| reads.holds(*number));

@@ -7,7 +7,6 @@
 pub mod allowance;
 pub mod arrival_order;
 pub mod at_most_once;
-pub(super) mod audited;
 mod authentic;
 pub mod available;
 pub mod bad_records;

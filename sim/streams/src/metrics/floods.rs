@@ -10,8 +10,7 @@ use super::Figures;
 use crate::invariants::prelude::*;
 use crate::model::reference_slots::RefusedNew;
 use groundhog_core::figures::{Cell, Figure, LimitUse, Shape, add_row};
-use groundhog_core::metrics::row_of_maxima;
-use groundhog_core::metrics::stored::LARGEST_FLOOD;
+use groundhog_core::metrics::Measurements;
 
 const COLUMNS: &[&str] = &[
     "streams opened",
@@ -116,12 +115,11 @@ impl Monitor for Floods {
                     refused; above it, they compete with the attacker for the pool.";
         let note = if self.largest_flood.is_some() { note } else { "" };
         let figure = Figure::new("Attackers with many fresh accounts", "attacker's connections", shape);
-        let mut figures = vec![("attackers", Figure { note, ..figure })];
-        if let Some(accounts) = self.largest_flood {
-            let largest = row_of_maxima(&["accounts"], &[accounts.into()]);
-            figures.push((LARGEST_FLOOD, Figure::new("Largest flood", "", largest)));
-        }
-        figures
+        vec![("attackers", Figure { note, ..figure })]
+    }
+
+    fn measure(&self, measurements: &mut Measurements) {
+        measurements.largest_flood = self.largest_flood.map(u64::from);
     }
 }
 

@@ -7,7 +7,7 @@ use super::missed_stalls::MissedStalls;
 use super::*;
 use crate::invariants::stall_ends::CUSTODY_FULL;
 use groundhog_core::figures::Span;
-use groundhog_core::metrics::stored::lower_bounds;
+use groundhog_core::metrics::Measurements;
 use groundhog_core::sorted::SharedSort;
 use groundhog_core::words::counted;
 
@@ -89,11 +89,12 @@ impl Monitor for Mail {
         }
     }
 
+    fn measure(&self, measurements: &mut Measurements) {
+        measurements.set_lower_bound("custody-stalls.longest", !self.stalled.is_empty());
+    }
+
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         let mut figures = Vec::new();
-        if !self.stalled.is_empty() {
-            figures.push(lower_bounds(["custody-stalls.longest"]));
-        }
         while let Some((node, _)) = self.stalled.first_key_value() {
             self.end_stall(now.at, *node, ", and still did at the end");
         }

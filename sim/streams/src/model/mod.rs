@@ -22,7 +22,7 @@ pub mod reference_slots;
 pub(super) mod refusals;
 mod signers;
 pub(super) mod specified;
-#[expect(missing_docs, reason = "it is internal")]
+#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 pub(super) mod stalls;
 pub mod store_acts;
 pub(super) mod store_budget;

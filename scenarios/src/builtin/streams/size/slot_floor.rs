@@ -195,7 +195,7 @@ fn flood_plan(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64
 fn run_point(seed: u64, limits: &SlotLimits, flooder_slots: u64, rotations: u64) -> Result<Point> {
     let plan = flood_plan(seed, limits, flooder_slots, rotations)?;
     let outcome = run(&plan, RunOptions::default())?;
-    let floods = outcome.measurements().floods.expect("a run of streams counts its floods");
+    let floods = outcome.readings().floods.expect("a run of streams counts its floods");
     let [honest_refused_below_floor, honest_refused_above_floor] = floods.honest_refused;
     let taken = floods.opened;
     let predicted = formula(limits, flooder_slots, rotations);

@@ -5,6 +5,7 @@ use crate::invariants::findings::Findings;
 use crate::invariants::{Invariant, View};
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
+use crate::metrics::Measurements;
 use crate::outcome::Violation;
 use crate::units::{NodeId, SimTime};
 use std::any::Any;
@@ -51,6 +52,11 @@ impl Checker for Box<dyn Invariant> {
         let figures = self.figures();
         let cases = self.cases();
         findings.cases = cases.unwrap_or_default();
-        CheckerCounts { findings, counts_cases: cases.is_some(), figures }
+        CheckerCounts {
+            findings,
+            counts_cases: cases.is_some(),
+            figures,
+            measurements: Measurements::default(),
+        }
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! `groundhog size` uses the counts to reject a trial whose faults all missed the traffic.
 
-use crate::figures::{Figure, Shape};
 use crate::ledger::spans::{Lifetime, counted_kind};
 use crate::metrics::Meter;
 use crate::plan::{NodePlan, Plan};
@@ -23,13 +22,13 @@ pub(super) fn clock_errors(NodePlan { clock, .. }: &NodePlan) -> Vec<&'static st
 }
 
 /// Adds the faults and attacks to `counts`, which has an entry for each kind of action in the plan.
-pub(super) fn figure(
+pub(super) fn count(
     mut counts: BTreeMap<&'static str, u64>,
     plan: &Plan,
     meter: &Meter,
     window: &Range<SimTime>,
     idle_faults: &SortedSet<FaultId>,
-) -> Figure {
+) -> BTreeMap<&'static str, u64> {
     counts.extend(plan.faults.iter().map(|fault| (counted_kind(plan, fault), 0)));
     let spans = meter.spans();
     let met = meter.metrics.messages.met_in_window.iter().map(|id| spans.get(*id).parent.unwrap_or(*id));
@@ -46,5 +45,5 @@ pub(super) fn figure(
         };
         counts.entry(kind).and_modify(|count| *count += period.packets.max(1));
     }
-    Figure::new("Faults and bursts that met the traffic", "times", Shape::Counts(counts))
+    counts
 }

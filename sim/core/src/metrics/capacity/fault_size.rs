@@ -1,9 +1,5 @@
 //! How large the faults and bursts of the measured time really were, and whether that is less than planned.
-//!
-//! A run stores its sizes in a metric, so that the results of several seeds can be merged.
-//! Only this module knows the layout of that metric.
 
-use crate::figures::{Cell, Figure, Shape};
 use crate::plan::Adjustment;
 use crate::plan::generator::adjust::DELAY_ENDS_WITH_PERIOD;
 use crate::sorted::SortedMap;
@@ -11,7 +7,7 @@ use crate::words::{counted, time};
 
 /// Something about a fault or burst that has a size. Stored results use these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Quantity {
+pub(crate) enum Quantity {
     Downtime = 0,
     Delay = 1,
     DelayPeriod = 2,
@@ -28,7 +24,7 @@ pub(super) enum Quantity {
 }
 
 /// Each quantity, with the words that precede its size.
-const LABELS: [(Quantity, &str); 13] = [
+pub(crate) const QUANTITIES: [(Quantity, &str); 13] = [
     (Quantity::Downtime, "downtime of"),
     (Quantity::Delay, "added delay of"),
     (Quantity::DelayPeriod, "period of delay lasting"),
@@ -45,38 +41,41 @@ const LABELS: [(Quantity, &str); 13] = [
 ];
 
 /// The largest planned and real values of a quantity, in microseconds or messages.
-#[derive(Clone, Copy, Debug, Default)]
-struct Largest {
-    planned: u64,
-    real: u64,
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Largest {
+    pub planned: u64,
+    pub real: u64,
 }
 
-/// The sizes of one run.
-#[derive(Default)]
-pub(super) struct Sizes(SortedMap<Quantity, Largest>);
+/// The sizes in one or more runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FaultSizes(pub(crate) SortedMap<Quantity, Largest>);
 
-impl Sizes {
-    pub fn plan(&mut self, quantity: Quantity, size: u64) {
+impl FaultSizes {
+    pub(super) fn plan(&mut self, quantity: Quantity, size: u64) {
         let largest = self.0.entry(quantity).or_default();
         largest.planned = largest.planned.max(size);
     }
 
-    pub fn observe(&mut self, quantity: Quantity, size: u64) {
+    pub(super) fn observe(&mut self, quantity: Quantity, size: u64) {
         let largest = self.0.entry(quantity).or_default();
         largest.real = largest.real.max(size);
     }
 
-    /// Builds the metric, or returns `None` if nothing had a size.
-    pub fn figure(&self) -> Option<Figure> {
-        // `Longest` is the only cell that keeps the maximum of several seeds, so it holds every size.
-        let row = |(quantity, largest): (&Quantity, &Largest)| {
-            (
-                *quantity as u64,
-                vec![Cell::Longest { ns: largest.planned }, Cell::Longest { ns: largest.real }],
-            )
-        };
-        let table = Shape::Table { columns: &["planned", "real"], rows: self.0.iter().map(row).collect() };
-        (!self.0.is_empty()).then(|| Figure::new("Sizes of faults and bursts", "quantity", table))
+    pub(crate) fn add(&mut self, other: &Self) {
+        for (quantity, largest) in other.0.iter() {
+            self.plan(*quantity, largest.planned);
+            self.observe(*quantity, largest.real);
+        }
+    }
+
+    /// The sizes of the faults and bursts that met the traffic.
+    pub fn observed(&self) -> Vec<FaultSize> {
+        let observed = QUANTITIES.into_iter().filter_map(|(quantity, label)| {
+            let largest = *self.0.get(&quantity).filter(|largest| largest.real > 0)?;
+            Some(FaultSize { quantity, label, largest })
+        });
+        observed.collect()
     }
 }
 
@@ -89,17 +88,6 @@ pub struct FaultSize {
 }
 
 impl FaultSize {
-    /// The sizes in that metric. A fault that missed the traffic has none.
-    pub(crate) fn read(metric: &Shape) -> Vec<Self> {
-        let Shape::Table { rows, .. } = metric else { return Vec::new() };
-        let read_row = |(quantity, label): (Quantity, &'static str)| {
-            let [planned, real] = rows.get(&(quantity as u64))?.as_slice() else { return None };
-            let largest = Largest { planned: planned.number(), real: real.number() };
-            (largest.real > 0).then_some(Self { quantity, label, largest })
-        };
-        LABELS.into_iter().filter_map(read_row).collect()
-    }
-
     /// A phrase such as `downtime of 480 ms`.
     pub fn describe(&self) -> String {
         let size = match self.quantity {

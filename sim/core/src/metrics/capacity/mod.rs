@@ -21,17 +21,16 @@ pub(super) use troughs::keeps_rising;
 
 use super::Meter;
 use super::slices::Slices;
-use crate::figures::Figure;
 use crate::ledger::event::Event;
 use crate::ledger::mask::event_kinds;
 use crate::ledger::spans::FaultSpans;
-use crate::metrics::stored::{BACKLOG_TROUGHS, ENDED_EARLY, FAULT_SIZES, RISING_GAUGES};
 use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
 use restarts::Restarts;
 use size_meter::SizeMeter;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use troughs::Troughs;
 use utilisation::Utilisation;
@@ -123,30 +122,37 @@ impl CapacityMeter {
     }
 
     /// Counts the faults and bursts that met the traffic. `idle_faults` holds the disk faults that hit no operation.
-    pub fn exposure(&self, plan: &Plan, meter: &Meter, idle_faults: &SortedSet<FaultId>) -> Option<Figure> {
+    pub fn exposure(
+        &self,
+        plan: &Plan,
+        meter: &Meter,
+        idle_faults: &SortedSet<FaultId>,
+    ) -> Option<BTreeMap<&'static str, u64>> {
         let SteadyMeters { sizes, window, .. } = self.steady.as_deref()?;
-        Some(exposure::figure(sizes.exposed.clone(), plan, meter, window, idle_faults))
+        Some(exposure::count(sizes.exposed.clone(), plan, meter, window, idle_faults))
     }
 
     /// Adds the other metrics to `outcome`.
     pub fn finish(&mut self, plan: &Plan, end: SimTime, outcome: &mut Outcome) {
         let mut new_figures = Vec::new();
+        let measurements = &mut outcome.measurements;
         if let Some(figure) = self.restarts.figure(end) {
             new_figures.push((RECOVERY, figure));
             for metric in [RECOVERY, "recovery.longest"] {
-                outcome.set_lower_bound(metric, self.restarts.is_unfinished());
+                measurements.set_lower_bound(metric, self.restarts.is_unfinished());
             }
         }
         if let Some(mut steady) = self.steady.take() {
-            if let Some(figure) = self.loss_limit.as_ref().and_then(|limit| limit.figure(end)) {
-                new_figures.push((ENDED_EARLY, figure));
+            if let Some(traffic_us) = self.loss_limit.as_ref().and_then(|limit| limit.ended_after_us(end)) {
+                measurements.runs_ended_early = 1;
+                measurements.ended_early_after_us = Some(traffic_us);
                 steady.utilisation.end_at(end);
             }
-            let rising = rising::figure(&outcome.figures, Slices::for_plan(plan), &steady.window);
-            new_figures.extend(rising.map(|figure| (RISING_GAUGES, figure)));
+            measurements.rising_gauges =
+                rising::gauges(&outcome.figures, Slices::for_plan(plan), &steady.window);
+            measurements.backlog_troughs = Some(steady.troughs.finish());
+            measurements.fault_sizes = steady.sizes.finish(&outcome.fault_spans);
             new_figures.extend(steady.utilisation.figures(plan));
-            new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
-            new_figures.extend(steady.sizes.figure(&outcome.fault_spans).map(|figure| (FAULT_SIZES, figure)));
         }
         for (id, figure) in new_figures {
             // Do not overwrite a third-party protection's metric with the same id.

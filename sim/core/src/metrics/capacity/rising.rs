@@ -9,8 +9,12 @@ use std::ops::Range;
 /// A smaller rise in the second half of the measured time is noise.
 const MIN_RISE: u64 = 4;
 
-/// Counts 1 for each rising gauge among `figures`. `None` if there is none.
-pub(super) fn figure(figures: &ByName<Figure>, slices: Slices, window: &Range<SimTime>) -> Option<Figure> {
+/// Counts 1 for each rising gauge among `figures`.
+pub(super) fn gauges(
+    figures: &ByName<Figure>,
+    slices: Slices,
+    window: &Range<SimTime>,
+) -> BTreeMap<&'static str, u64> {
     let measured = slices.index(window.start)..slices.index(window.end);
     let mut rising = BTreeMap::new();
     for (id, figure) in figures {
@@ -20,7 +24,7 @@ pub(super) fn figure(figures: &ByName<Figure>, slices: Slices, window: &Range<Si
             rising.insert(*id, 1);
         }
     }
-    (!rising.is_empty()).then(|| Figure::new("Gauges that kept rising", "runs", Shape::Counts(rising)))
+    rising
 }
 
 /// Whether each quarter of `levels` has a higher peak than the one before, by more than noise in all.

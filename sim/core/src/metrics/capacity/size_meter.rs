@@ -1,8 +1,7 @@
 //! Measures the faults and bursts of the measured time from the events of a run.
 
 use super::exposure::{self, BURST, FLOOD, REPLAY};
-use super::fault_size::{Quantity, Sizes};
-use crate::figures::Figure;
+use super::fault_size::{FaultSizes, Quantity};
 use crate::ledger::event::Event;
 use crate::ledger::spans::{CommonFault, FaultSpans};
 use crate::outcome::FaultSpan;
@@ -43,7 +42,7 @@ pub(super) struct SizeMeter {
     /// The minimum latency of each link. Empty if the plan has no delay.
     latencies_us: SortedMap<Direction, u64>,
     delayed_frames: SortedMap<FrameNumber, DelayedFrame>,
-    sizes: Sizes,
+    sizes: FaultSizes,
     /// By node.
     clock_errors: Vec<Vec<&'static str>>,
     /// For [`exposure`]: the measured messages of bursts, and those between clocks that disagree.
@@ -69,7 +68,7 @@ impl SizeMeter {
                 || plan.nodes.iter().any(|node| node.clock != Default::default()),
             latencies_us,
             delayed_frames: SortedMap::new(),
-            sizes: Sizes::default(),
+            sizes: FaultSizes::default(),
             clock_errors: plan.nodes.iter().map(exposure::clock_errors).collect(),
             exposed: plan.nodes.iter().flat_map(exposure::clock_errors).map(|kind| (kind, 0)).collect(),
         };
@@ -193,15 +192,15 @@ impl SizeMeter {
         self.delayed_frames.insert(frame, DelayedFrame { due, delay_us });
     }
 
-    /// Builds the metric, if anything had a size. `spans` are those of the faults that took effect.
-    pub fn figure(mut self, spans: &[FaultSpan]) -> Option<Figure> {
+    /// `spans` are those of the faults that took effect.
+    pub fn finish(mut self, spans: &[FaultSpan]) -> FaultSizes {
         for span in spans.iter().filter(|span| span.from < self.window.end && span.until > self.window.start)
         {
             if let Some(quantity) = period_quantity(&self.faults[&span.fault]) {
                 self.sizes.observe(quantity, us_between(span.from, span.until));
             }
         }
-        self.sizes.figure()
+        self.sizes
     }
 }
 

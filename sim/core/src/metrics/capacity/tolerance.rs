@@ -1,6 +1,5 @@
 //! Decides that a run has lost more messages than a requirement can tolerate, so that it need not continue.
 
-use crate::figures::{Figure, Shape};
 use crate::metrics::Meter;
 use crate::plan::Plan;
 use crate::plan::traffic::schedule::Arrivals;
@@ -69,8 +68,7 @@ impl LossLimit {
     }
 
     /// How long the traffic ran, if the limit has ended the run.
-    pub fn figure(&self, end: SimTime) -> Option<Figure> {
-        let counts = [("runs", 1), ("traffic-us", end.as_us().saturating_sub(self.traffic_start_us))];
-        self.is_exceeded.then(|| Figure::new("Ended early", "runs", Shape::Counts(counts.into())))
+    pub fn ended_after_us(&self, end: SimTime) -> Option<u64> {
+        self.is_exceeded.then(|| end.as_us().saturating_sub(self.traffic_start_us))
     }
 }

@@ -3,10 +3,10 @@
 //! The backlog is the number of offered messages that are not yet delivered, refused or lost. Bursts raise
 //! its peaks, but only overload keeps raising its troughs.
 
-use crate::figures::{Figure, Shape};
-use crate::metrics::stored::QUARTERS;
 use crate::units::SimTime;
 use std::ops::Range;
+
+const QUARTERS: usize = 4;
 
 /// To count as overload, the lowest backlog of each quarter of the measured time must exceed that of the
 /// previous quarter by at least this number of messages.
@@ -20,7 +20,7 @@ pub(crate) fn keeps_rising(lowest_by_quarter: [f64; 4]) -> bool {
     let troughs = &lowest_by_quarter[1..];
     // A random queue length fluctuates by about its square root.
     let noise = MIN_BACKLOG_RISE.max(troughs[0] * MIN_BACKLOG_RISE_SHARE).max(troughs[0].sqrt());
-    troughs.windows(2).all(|pair| pair[1] - pair[0] >= noise)
+    troughs.array_windows().all(|[earlier, later]| later - earlier >= noise)
 }
 
 pub(super) struct Troughs {
@@ -28,12 +28,12 @@ pub(super) struct Troughs {
     window: Range<SimTime>,
     backlog: u64,
     changed_at: SimTime,
-    lowest: [u64; QUARTERS.len()],
+    lowest: [u64; QUARTERS],
 }
 
 impl Troughs {
     pub const fn new(window: Range<SimTime>) -> Self {
-        Self { window, backlog: 0, changed_at: SimTime(0), lowest: [u64::MAX; QUARTERS.len()] }
+        Self { window, backlog: 0, changed_at: SimTime(0), lowest: [u64::MAX; QUARTERS] }
     }
 
     /// Records that the backlog is `backlog` from `now` on.
@@ -47,7 +47,7 @@ impl Troughs {
     /// Applies the backlog, which was constant from its last change until `now`, to each quarter in that
     /// interval.
     fn record_backlog_until(&mut self, now: SimTime) {
-        let quarter_ns = (self.window.end.0 - self.window.start.0) / QUARTERS.len() as u64;
+        let quarter_ns = (self.window.end.0 - self.window.start.0) / QUARTERS as u64;
         for (index, lowest) in (0..).zip(&mut self.lowest) {
             let start_ns = self.window.start.0 + index * quarter_ns;
             let end_ns = start_ns + quarter_ns;
@@ -59,10 +59,9 @@ impl Troughs {
         self.changed_at = now;
     }
 
-    pub fn figure(mut self) -> Figure {
+    pub fn finish(mut self) -> [u64; QUARTERS] {
         // The final backlog applies to all remaining quarters.
         self.record_backlog_until(SimTime(u64::MAX));
-        let counts = QUARTERS.into_iter().zip(self.lowest).collect();
-        Figure::new("Lowest backlog, by quarter", "messages", Shape::Counts(counts))
+        self.lowest
     }
 }

@@ -20,6 +20,13 @@ pub struct Delays {
     pub longest_ns: u64,
 }
 
+impl Delays {
+    pub(super) fn add(&mut self, other: Self) {
+        self.messages += other.messages;
+        self.longest_ns = self.longest_ns.max(other.longest_ns);
+    }
+}
+
 impl Latencies {
     pub fn of(log: &MessageLog) -> Self {
         let delivered = log.records().filter(|record| record.failure.is_none());

@@ -7,10 +7,13 @@ use super::delays::{Delays, Latencies};
 use super::recoveries::LOCKOUT;
 use super::summary::FaultEffect;
 use super::without::plan_without;
-use crate::metrics::stored::{REMOVAL_PREFIX, metric_id};
+use crate::figures::add_counts;
+use crate::metrics::measurements::add_each;
+use crate::metrics::stored::effect_name;
 use crate::metrics::{CUSTODY_STALL, Estimate, MessageLog, TimeRange};
 use crate::outcome::Outcome;
 use crate::plan::{Dice, Plan};
+use std::collections::BTreeMap;
 
 /// The other task orders that measure the noise.
 const OTHER_ORDERS: u64 = 3;
@@ -68,6 +71,66 @@ impl Removal {
     }
 }
 
+/// The [`Removal`]s of one kind of fault in one or more runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RemovalTotal {
+    /// The falls and the rises of each of [`Removal::COUNTS`].
+    pub fewer: [u64; Removal::COUNTS.len()],
+    pub more: [u64; Removal::COUNTS.len()],
+    pub sooner_ns: u64,
+    pub lower_bound_runs: u64,
+    pub skipped_runs: u64,
+    pub failed_runs: u64,
+    pub faster: Delays,
+    pub slower: Delays,
+    /// For each other kind, or the [`LOCKOUT`], the runs in which its recovery was the one that ended sooner.
+    pub shortened: BTreeMap<&'static str, u64>,
+}
+
+impl From<Removal> for RemovalTotal {
+    fn from(removal: Removal) -> Self {
+        Self {
+            fewer: removal.fewer.map(|fewer| fewer.max(0).unsigned_abs()),
+            more: removal.fewer.map(|fewer| fewer.min(0).unsigned_abs()),
+            sooner_ns: removal.sooner_ns,
+            lower_bound_runs: removal.is_lower_bound.into(),
+            skipped_runs: removal.is_skipped.into(),
+            failed_runs: removal.has_failed.into(),
+            faster: removal.faster,
+            slower: removal.slower,
+            shortened: BTreeMap::new(),
+        }
+    }
+}
+
+impl RemovalTotal {
+    pub fn add(&mut self, other: &Self) {
+        add_each(&mut self.fewer, &other.fewer);
+        add_each(&mut self.more, &other.more);
+        self.sooner_ns = self.sooner_ns.max(other.sooner_ns);
+        self.lower_bound_runs += other.lower_bound_runs;
+        self.skipped_runs += other.skipped_runs;
+        self.failed_runs += other.failed_runs;
+        self.faster.add(other.faster);
+        self.slower.add(other.slower);
+        add_counts(&mut self.shortened, &other.shortened);
+    }
+
+    pub fn removal(&self) -> Removal {
+        Removal {
+            fewer: std::array::from_fn(|index| {
+                self.fewer[index].cast_signed() - self.more[index].cast_signed()
+            }),
+            sooner_ns: self.sooner_ns,
+            is_lower_bound: self.lower_bound_runs > 0,
+            is_skipped: self.skipped_runs > 0,
+            has_failed: self.failed_runs > 0,
+            faster: self.faster,
+            slower: self.slower,
+        }
+    }
+}
+
 /// The kinds of fault whose costs are confirmed.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -91,7 +154,7 @@ pub fn confirm_costs(
     run: Simulate<'_>,
 ) {
     let is_required = |kind: &str| kinds.required.iter().any(|required| required == kind);
-    let measured = outcome.measurements();
+    let measured = outcome.readings();
     let effects = measured.effects.iter().map(|effect| (effect.kind, effect.traced));
     // A custody stall follows from other faults, which have experiments of their own.
     let is_optional = |kind: &str| kinds.has_others && kind != CUSTODY_STALL;
@@ -115,7 +178,7 @@ pub fn confirm_costs(
         } else {
             laboratory.remove(kind, as_traced, outcome).unwrap_or(Removal { has_failed: true, ..as_traced })
         };
-        outcome.figures.insert(metric_id(REMOVAL_PREFIX, kind), removal.figure());
+        outcome.measurements.removals.entry(kind).or_default().add(&removal.into());
     }
 }
 
@@ -132,7 +195,7 @@ impl Results {
             "duplicated" => account.duplicates,
             _ => account.undelivered(|loss| loss.outcome.id() == name),
         };
-        let recoveries = outcome.measurements().recoveries().collect();
+        let recoveries = outcome.readings().recoveries().collect();
         Self { counts: Removal::COUNTS.map(count).map(u64::cast_signed), recoveries }
     }
 
@@ -163,7 +226,7 @@ impl Laboratory<'_> {
     }
 
     /// Corrects the traced `removal`. If it shortens another recovery, `outcome` gets the details.
-    fn remove(&mut self, kind: &str, mut removal: Removal, outcome: &mut Outcome) -> Option<Removal> {
+    fn remove(&mut self, kind: &'static str, mut removal: Removal, outcome: &mut Outcome) -> Option<Removal> {
         let mut plan = plan_without(self.plan, &[kind])?;
         let mut at_stake = self.results.recoveries.clone();
         at_stake.retain(|(other, recovery)| {
@@ -212,7 +275,8 @@ impl Laboratory<'_> {
             }
         }
         if let Some(other) = shortened {
-            outcome.store_saved_recovery(kind, other, saved);
+            outcome.measurements.removals.entry(kind).or_default().shortened.insert(other, 1);
+            outcome.measurements.set_range(effect_name(kind, "recovery-by-experiment"), saved);
         }
         Some(removal)
     }

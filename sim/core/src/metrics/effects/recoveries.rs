@@ -39,14 +39,14 @@ pub(super) fn report(
     extend(None, &mut outages.longest_untraced_ns);
     for (kind, effect) in costs.iter_mut() {
         extend(Some(*kind), &mut effect.recovery_ns);
-        outcome.set_lower_bound(recovery_name(Some(kind)), effect.unrecovered > 0);
-        outcome.set_lower_bound(effect_name(kind, "latency"), effect.waiting > 0);
+        outcome.measurements.set_lower_bound(recovery_name(Some(kind)), effect.unrecovered > 0);
+        outcome.measurements.set_lower_bound(effect_name(kind, "latency"), effect.waiting > 0);
     }
     let Outages { longest_untraced_ns: lockout_ns, has_probes, .. } = outages;
     if causes.plan.ending.probes_recovery {
         outcome.figures.entry(LOCKOUT).or_insert_with(|| lockout_figure(lockout_ns));
     }
-    outcome.store_out_of_service(outages.out_of_service.iter().copied());
+    outcome.measurements.out_of_service = outages.out_of_service.iter().map(|node| (*node, 1)).collect();
     // A node that has left for good is no failure to recover.
     let has_left = |node: NodeId| causes.node(node).has_left;
     let mut unseen = Vec::new();
@@ -61,14 +61,14 @@ pub(super) fn report(
             continue;
         }
         if outage.is_open() || outage.is_end_hidden || !(has_probes || outage.has_ended_with_fault(causes)) {
-            outcome.set_lower_bound(recovery_name(kind), true);
+            outcome.measurements.set_lower_bound(recovery_name(kind), true);
         }
         ranges.entry(kind).or_default().is_never_served |= has_probes && outage.is_open();
         unseen.push(UnseenRecovery { outage, since, seen_ns });
     }
     if causes.plan.ending.probes_recovery {
         for (kind, range) in ranges {
-            outcome.store_range(recovery_name(kind), range);
+            outcome.measurements.set_range(recovery_name(kind), range);
         }
     }
     unseen
@@ -76,10 +76,9 @@ pub(super) fn report(
 
 /// Takes the recovery times from a run of the same plan with probes. Nothing else of that run is counted.
 pub(crate) fn adopt_recoveries(outcome: &mut Outcome, probed: &Outcome) {
-    let measured = probed.measurements();
-    let seen_nodes = outcome.measurements().out_of_service;
-    outcome.store_out_of_service(seen_nodes.into_iter().chain(measured.out_of_service.iter().copied()));
-    for (kind, seen) in Vec::from_iter(outcome.measurements().recoveries()) {
+    let measured = probed.readings();
+    outcome.measurements.out_of_service.extend(&measured.out_of_service);
+    for (kind, seen) in Vec::from_iter(outcome.readings().recoveries()) {
         let Some((_, found)) = measured.recoveries().find(|(other, _)| *other == kind) else { continue };
         let range = seen.range.zip(found.range).map(|(seen_range, range)| TimeRange {
             at_least_ns: range.at_least_ns.max(seen_range.at_least_ns),
@@ -89,10 +88,10 @@ pub(crate) fn adopt_recoveries(outcome: &mut Outcome, probed: &Outcome) {
         });
         outcome
             .replace_recovery(kind, Estimate::new(seen.value.max(found.value), range, found.is_lower_bound));
-        if let Some((kind, periods)) = kind.and_then(|kind| measured.series.recoveries.get_key_value(kind))
+        if let Some((kind, periods)) = kind.and_then(|kind| probed.periods.recoveries.get_key_value(kind))
             && found.value > seen.value
         {
-            outcome.replace_recovery_periods(kind, periods);
+            outcome.periods.recoveries.insert(kind, periods.clone());
         }
     }
 }

@@ -4,11 +4,11 @@ use super::{FaultEffects, UnseenRecovery, recoveries, unmet_entries};
 use crate::figures::{Figure, Shape, Span};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Lifetime, Period, counted_kind};
-use crate::metrics::TIMELINE;
-use crate::metrics::stored::{PERIODS_PREFIX, RECOVERIES_PREFIX, UNMET_ENTRIES, metric_id};
+use crate::metrics::stored::metric_id;
 use crate::outcome::Outcome;
-use crate::sorted::{SharedSort, SortedMap, SortedSet};
+use crate::sorted::{SharedSort, SortedSet};
 use crate::units::{FaultId, SimTime};
+use std::collections::BTreeMap;
 
 /// The id of the metric of a [`FaultEffect`] is this, followed by the kind of fault.
 pub const EFFECT_PREFIX: &str = "effect-of-";
@@ -110,8 +110,8 @@ impl FaultEffects {
         for kind in attacks {
             costs.entry(kind).or_default();
         }
-        let mut spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
-        let mut recovery_spans: SortedMap<&'static str, Vec<Span>> = SortedMap::new();
+        let mut spans: BTreeMap<&'static str, Vec<Span>> = BTreeMap::new();
+        let mut recovery_spans: BTreeMap<&'static str, Vec<Span>> = BTreeMap::new();
         for (id, period) in causes.spans.iter() {
             let effect = costs.entry(period.kind).or_default();
             if period.planned.as_ref().is_some_and(|planned| idle_faults.contains(&planned.id)) {
@@ -132,15 +132,14 @@ impl FaultEffects {
         let mut figures = vec![(OTHER_CAUSES, other_causes)];
         if let Some(stalled_links) = stalled_links {
             let met = last_cost_at.keys().map(|id| causes.spans.get(*id).parent.unwrap_or(*id)).collect();
-            let unmet = unmet_entries::figure(&causes, &met, idle_faults, &stalled_links);
-            figures.extend(unmet.map(|figure| (UNMET_ENTRIES, figure)));
+            outcome.measurements.unmet_entries =
+                unmet_entries::find(&causes, &met, idle_faults, &stalled_links);
         }
-        for (prefix, by_kind) in [(PERIODS_PREFIX, spans), (RECOVERIES_PREFIX, recovery_spans)] {
-            for (kind, mut spans) in by_kind {
-                spans.order_by_key(|span| span.from);
-                figures.push((metric_id(prefix, kind), Figure::new("Faults", TIMELINE, Shape::Spans(spans))));
-            }
+        for spans in spans.values_mut().chain(recovery_spans.values_mut()) {
+            spans.order_by_key(|span| span.from);
         }
+        outcome.periods.faults = spans;
+        outcome.periods.recoveries = recovery_spans;
         let unseen = recoveries::report(outages, &causes, &mut costs, outcome);
         figures.extend(costs.iter().map(|(kind, effect)| (metric_id(EFFECT_PREFIX, kind), effect.figure())));
         for (id, figure) in figures {

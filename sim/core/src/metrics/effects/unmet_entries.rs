@@ -1,6 +1,5 @@
 //! Finds the faults of a script that struck, but met no message and so tested little.
 
-use crate::figures::{Cell, Figure, Shape};
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Period, PeriodId, Site, counted_kind};
 use crate::outcome::Outcome;
@@ -10,11 +9,11 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId};
 use std::collections::BTreeMap;
 
-const CHANNELS: [&str; 4] = ["channel-0", "channel-1", "channel-2", "channel-3"];
-
 /// The frames of messages that each channel of a link has carried while a fault stalled one of them.
+pub(crate) type FramesByChannel = [u64; 4];
+
 #[derive(Default)]
-pub(crate) struct StalledLinks(SortedMap<PeriodId, [u64; CHANNELS.len()]>);
+pub(crate) struct StalledLinks(SortedMap<PeriodId, FramesByChannel>);
 
 impl StalledLinks {
     pub(crate) fn count_frame(&mut self, (from, to): (NodeId, NodeId), channel: u8, causes: &Causes) {
@@ -33,12 +32,12 @@ impl StalledLinks {
 }
 
 /// `met` has the faults that a message has met. `idle_faults` never struck.
-pub(super) fn figure(
+pub(super) fn find(
     causes: &Causes,
     met: &SortedSet<PeriodId>,
     idle_faults: &SortedSet<FaultId>,
     stalled_links: &StalledLinks,
-) -> Option<Figure> {
+) -> BTreeMap<u64, FramesByChannel> {
     let mut rows = BTreeMap::new();
     for (trace, index) in causes.plan.script.iter().zip(0..) {
         let periods = if trace.actions.is_empty() && trace.clocks == 0 {
@@ -52,26 +51,19 @@ pub(super) fn figure(
         if !periods.is_empty() && periods.iter().all(|period| !met.contains(period)) {
             let frames = |channel: usize| {
                 let counts = periods.iter().filter_map(|period| stalled_links.0.get(period));
-                Cell::Count(counts.map(|frames| frames[channel]).sum())
+                counts.map(|frames| frames[channel]).sum()
             };
-            rows.insert(index, (0..CHANNELS.len()).map(frames).collect());
+            rows.insert(index, std::array::from_fn(frames));
         }
     }
-    if rows.is_empty() {
-        return None;
-    }
-    Some(Figure::new(
-        "Script entries that met no message",
-        "entry",
-        Shape::Table { columns: &CHANNELS, rows },
-    ))
+    rows
 }
 
 /// A note for each of those entries, unless a run without its kind has shown that it had an effect all the same.
 pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
-    let measured = outcome.measurements();
+    let measured = outcome.readings();
     let mut notes = Vec::new();
-    for (index, frames) in measured.unmet_entries.into_iter().flatten() {
+    for (index, frames) in &measured.unmet_entries {
         let Some(trace) = plan.script.get(*index as usize) else { continue };
         let kind = match trace.faults.first().and_then(|id| plan.faults.iter().find(|fault| fault.id == *id))
         {
@@ -87,7 +79,7 @@ pub fn unmet_entries(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
         let mut text = format!("{} met no message", trace.kind);
         if let Some((channel, _)) = frames
             .iter()
-            .map(Cell::number)
+            .copied()
             .enumerate()
             .filter(|(_, frames)| *frames > 0)
             .max_by_key(|(_, frames)| *frames)

@@ -1,9 +1,8 @@
 //! Sums the stages of delivered messages by their latency, so that the typical and the slowest can be selected at the
 //! end of a run without a record of each.
 
-use super::{Stage, StageTimes, TimeSpent};
-use crate::figures::{ByName, Figure};
-use crate::metrics::stored::stages_figure;
+use super::{GroupTotal, Stage, StageTimes, StageTotals, TimeSpent};
+use crate::figures::ByName;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -15,9 +14,9 @@ const TYPICAL: Range<u64> = 40..60;
 const SLOWEST: Range<u64> = 99..100;
 
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Sums {
-    pub messages: u64,
-    pub ns: [u128; Stage::COUNT],
+struct Sums {
+    messages: u64,
+    ns: [u128; Stage::COUNT],
 }
 
 /// By class, and then by the lowest latency of each bucket.
@@ -35,24 +34,26 @@ impl Groups {
         }
     }
 
-    pub fn figures(&self) -> impl Iterator<Item = (&'static str, Figure)> {
-        let groups = |buckets| [TYPICAL, SLOWEST].map(|percent| select(buckets, percent));
-        self.0.iter().map(move |(class, buckets)| stages_figure(class, groups(buckets)))
+    pub fn totals(&self) -> BTreeMap<&'static str, StageTotals> {
+        let totals =
+            |buckets| StageTotals { typical: select(buckets, TYPICAL), slowest: select(buckets, SLOWEST) };
+        self.0.iter().map(|(class, buckets)| (*class, totals(buckets))).collect()
     }
 }
 
 /// The sums of the messages with these ranks, which are at least one. A bucket at an edge contributes in proportion.
-fn select(buckets: &BTreeMap<u64, Box<Sums>>, percent: Range<u64>) -> Sums {
+fn select(buckets: &BTreeMap<u64, Box<Sums>>, percent: Range<u64>) -> GroupTotal {
     let messages: u64 = buckets.values().map(|sums| sums.messages).sum();
     let ranks = messages * percent.start / 100..(messages * percent.end).div_ceil(100);
-    let mut selected = Sums { messages: ranks.end - ranks.start, ..Sums::default() };
+    let mut selected_ns = [0; Stage::COUNT];
     let mut rank = 0;
     for sums in buckets.values() {
         let taken = (rank + sums.messages).min(ranks.end).saturating_sub(rank.max(ranks.start));
         rank += sums.messages;
-        for (sum, ns) in selected.ns.iter_mut().zip(sums.ns) {
+        for (sum, ns) in selected_ns.iter_mut().zip(sums.ns) {
             *sum += ns * u128::from(taken) / u128::from(sums.messages);
         }
     }
-    selected
+    let us = selected_ns.map(|ns: u128| u64::try_from(ns / 1_000).unwrap_or(u64::MAX));
+    GroupTotal { messages: ranks.end - ranks.start, us }
 }

@@ -7,6 +7,8 @@ pub(super) mod busy;
 pub(super) mod groups;
 pub(super) mod progress;
 
+use super::measurements::add_each;
+
 /// A part of a message's latency. At any moment, a message is in exactly one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
@@ -81,4 +83,37 @@ pub struct TimeSpent {
 impl TimeSpent {
     /// Stands for a class, and holds the messages of all.
     pub const ALL_CLASSES: &str = "all-classes";
+}
+
+/// The sums from which [`TimeSpent`] is computed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StageTotals {
+    pub typical: GroupTotal,
+    pub slowest: GroupTotal,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GroupTotal {
+    pub messages: u64,
+    pub us: [u64; Stage::COUNT],
+}
+
+impl StageTotals {
+    pub fn add(&mut self, other: &Self) {
+        for (total, other) in [(&mut self.typical, other.typical), (&mut self.slowest, other.slowest)] {
+            total.messages += other.messages;
+            add_each(&mut total.us, &other.us);
+        }
+    }
+
+    pub fn means(&self) -> Option<TimeSpent> {
+        Some(TimeSpent { typical: self.typical.means()?, slowest: self.slowest.means()? })
+    }
+}
+
+impl GroupTotal {
+    fn means(&self) -> Option<StageTimes> {
+        let mean_ns = |us| u64::try_from(u128::from(us) * 1_000 / u128::from(self.messages));
+        (self.messages > 0).then(|| StageTimes(self.us.map(|us| mean_ns(us).unwrap_or(u64::MAX))))
+    }
 }

@@ -169,7 +169,7 @@ impl<'a> FinishedRun<'a> {
             faults: plan.faults.iter().map(|fault| (fault.id, fault)).collect(),
             // A fault can have several spans, of which the first is kept.
             spans: outcome.fault_spans.iter().rev().map(|span| (span.fault, span)).collect(),
-            ineffective_items: outcome.measurements().ineffective_items,
+            ineffective_items: outcome.readings().ineffective_items,
         }
     }
 

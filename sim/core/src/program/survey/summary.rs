@@ -3,6 +3,7 @@
 use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US};
 use super::{Full, Limit, Refusals, RequiredMemory, Survey};
 use crate::figures::{Cell, Figure, Shape};
+use crate::metrics::Measurements;
 use crate::plan::keys::program::{ATTACKS, GUARANTEE, MAX_LONG_RUN_MESSAGES};
 use crate::program::guarantee::{NewPackets, Restarts};
 use crate::words::{count, counted, round_time, time};
@@ -92,8 +93,8 @@ impl Survey {
         Some(if parts.is_empty() { last } else { format!("{} and {last}", parts.join(", ")) })
     }
 
-    /// The results as columns of one row, and the figure that lists the lower bounds among them.
-    pub fn figures(&self) -> [(&'static str, Figure); 2] {
+    /// The results as columns of one row.
+    pub fn figure(&self) -> Figure {
         let row = vec![
             Cell::Longest { ns: self.time().as_nanos() as u64 },
             Cell::maximum(self.packets()),
@@ -107,15 +108,17 @@ impl Survey {
         };
         let note = "Replays were refused up to this age, and after this many newer packets and restarts. New packets \
                     were accepted up to the capacity, except for those that were refused. The program may go further than the survey did.";
-        let is_open = [
-            ("remembers.time", self.time.accepted.is_none()),
-            ("remembers.packets", self.fewest_packets().accepted.is_none()),
-            ("remembers.restarts", self.survives_restart().is_none()),
-            ("remembers.capacity", self.full.is_none()),
-        ];
-        let lower_bounds = is_open.into_iter().filter(|(_, is_open)| *is_open).map(|(name, _)| name);
-        let figure = Figure { note, ..Figure::new("What the program remembers", "", table) };
-        [(Self::METRIC, figure), crate::metrics::stored::lower_bounds(lower_bounds)]
+        Figure { note, ..Figure::new("What the program remembers", "", table) }
+    }
+
+    /// Marks the columns of [`Self::figure`] that are only lower bounds.
+    pub fn measurements(&self) -> Measurements {
+        let mut measurements = Measurements { lower_bounds: Some([].into()), ..Measurements::default() };
+        measurements.set_lower_bound("remembers.time", self.time.accepted.is_none());
+        measurements.set_lower_bound("remembers.packets", self.fewest_packets().accepted.is_none());
+        measurements.set_lower_bound("remembers.restarts", self.survives_restart().is_none());
+        measurements.set_lower_bound("remembers.capacity", self.full.is_none());
+        measurements
     }
 
     /// The name of a plan in which the program accepts a replay that neither its stated guarantee nor a requirement

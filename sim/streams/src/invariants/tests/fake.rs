@@ -20,7 +20,7 @@ use crate::model::names::Names;
 use crate::samples::with_ledger_event;
 use crate::{Act, Burst, Config};
 use groundhog_core::invariants::{EffectCause, FileId, InvariantSelection};
-use groundhog_core::ledger::Monitor;
+use groundhog_core::ledger::EventReader;
 use groundhog_core::outcome::{Outcome, Violation};
 use groundhog_core::plan::{Action, ClockPlan, Costs, Death, DiskLatency, Entry, NodePlan, Plan, Profile};
 use groundhog_core::units::{ActionId, Life, NodeId, SimTime};
@@ -187,7 +187,7 @@ impl Ledger {
 
     /// Feeds an observation to the invariant: a value that a node passes to checkers without an event.
     pub fn observe(&mut self, node: u16, value: &dyn std::any::Any) {
-        groundhog_core::ledger::Monitor::observation(
+        groundhog_core::ledger::EventReader::observation(
             &mut self.monitor,
             self.now,
             NodeId(node),

@@ -77,7 +77,7 @@ impl TestLedger {
             monitor: Box::new(StreamsMonitor::new(
                 streams_plan,
                 &nodes_by_account,
-                invariants,
+                invariants.into_iter().map(|(about, monitor)| (about, Some(monitor))).collect(),
                 &options.invariants,
             )),
             // Timelines take the first byte of an account as its node's id.

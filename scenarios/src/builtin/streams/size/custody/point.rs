@@ -63,7 +63,7 @@ impl Point {
         let outcome = run(&plan, RunOptions::default())?;
         let config = plan.config.read::<Config>().expect("a benchmark plan has a streams configuration");
         let predicted = formula(lost, lifetime_ms, config.clock_tolerance_ms);
-        let measured = outcome.measurements();
+        let measured = outcome.readings();
         let mut point = Self {
             lifetime_ms,
             lost,
@@ -96,7 +96,7 @@ impl Point {
 /// The time from the signing of the first lost mail to the end of the last stall. `None` if there was no
 /// stall, or if it lasted until the end of the run.
 fn measured_stall_end_ms(outcome: &Outcome) -> Option<u64> {
-    let (stalls, _) = outcome.measurements().custody_stalls?;
+    let (stalls, _) = outcome.readings().custody_stalls?;
     let stall_end = stalls.last()?.until;
     let run_end = outcome.covered;
     (stall_end < run_end).then(|| (stall_end.as_us() - SIGNED_US) / 1_000)

@@ -10,7 +10,7 @@ use crate::plan::{DiskFault, FaultKind, Plan};
 
 /// The plan in which a node has failed without its excuses, if `outcome` has such a violation.
 pub fn plan_without_excuses(original: &Plan, outcome: &Outcome) -> Option<Plan> {
-    let refuted = outcome.measurements().refuted_excuses;
+    let refuted = outcome.readings().refuted_excuses;
     let mut plan = None;
     for reason in [Reason::NoSpace, Reason::Damaged, Reason::Clock, Reason::DiskError] {
         if refuted.of(reason.id()) > 0 {
@@ -59,7 +59,7 @@ impl Experiment {
 
     /// The metric for a run whose excuse this has refuted. `repeat` may have refuted further ones.
     pub fn figure(&self, repeat: &Outcome) -> (&'static str, Figure) {
-        let refuted = repeat.measurements().refuted_excuses;
+        let refuted = repeat.readings().refuted_excuses;
         let further = Reason::IDS.iter().copied().filter(|id| refuted.of(id) > 0);
         let counts = further.chain([self.reason.id()]).map(|id| (id, 1)).collect();
         (
