@@ -53,7 +53,8 @@ impl SearchReport {
     pub(crate) fn is_flat(&self, metric: &Metric) -> bool {
         let measurements: Vec<_> =
             self.searches.iter().flat_map(|search| search.measurements(metric)).collect();
-        let has_several_values = measurements.windows(2).any(|pair| pair[0].0.value < pair[1].0.value);
+        let has_several_values =
+            measurements.array_windows().any(|[(one, _), (next, _)]| one.value < next.value);
         let results = || measurements.iter().map(|(_, result)| *result);
         let min = results().fold(f64::INFINITY, f64::min);
         let max = results().fold(f64::NEG_INFINITY, f64::max);

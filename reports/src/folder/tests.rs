@@ -3,6 +3,7 @@
 //! Weekdays stand in for start times.
 
 use super::{EARLIER, MARKER, ReportError, RunFolder, moved, write_files};
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -86,7 +87,7 @@ fn a_foreign_folder_is_rejected_unchanged() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join("theirs"), "mine").unwrap();
     let error = RunFolder::begin(root.path(), "monday", None).unwrap_err();
-    assert!(matches!(error, ReportError::Foreign { .. }), "{error}");
+    assert_matches!(error, ReportError::Foreign { .. });
     assert_eq!(files_under(root.path()), [file("theirs", "mine")]);
 }
 
@@ -95,7 +96,7 @@ fn a_folder_cannot_be_created_below_a_file() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join("file"), "").unwrap();
     let error = RunFolder::begin(&root.path().join("file/out"), "monday", None).unwrap_err();
-    assert!(matches!(error, ReportError::Folder { .. }), "{error}");
+    assert_matches!(error, ReportError::Folder { .. });
 }
 
 #[test]
@@ -103,7 +104,7 @@ fn a_locked_folder_is_rejected() {
     let root = tempfile::tempdir().unwrap();
     let first = RunFolder::begin(&root.path().join("out"), "monday", None).unwrap();
     let error = RunFolder::begin(first.path(), "monday", None).unwrap_err();
-    assert!(matches!(error, ReportError::Busy { .. }), "{error}");
+    assert_matches!(error, ReportError::Busy { .. });
 }
 
 #[test]
@@ -111,7 +112,7 @@ fn nothing_is_replaced_when_one_file_cannot_be_written() {
     let root = tempfile::tempdir().unwrap();
     write_files(root.path(), &[file("a", "old")]).unwrap();
     let refused = write_files(root.path(), &[file("a", "new"), file("no/such", "new")]);
-    assert!(matches!(refused, Err(ReportError::File { .. })), "{refused:?}");
+    assert_matches!(refused, Err(ReportError::File { .. }));
     assert_eq!(files_under(root.path()), [("a".to_owned(), "old".to_owned())]);
 }
 

@@ -13,6 +13,7 @@ use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
 use serde_json::Value;
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -320,7 +321,7 @@ fn nothing_is_written_if_the_folder_cannot_be_created() {
     let file_in_the_way = root.path().join("out");
     fs::write(&file_in_the_way, "mine").unwrap();
     let error = write_run(&file_in_the_way, &sample_plan("a", 1), &passing_outcome(1), &[]).unwrap_err();
-    assert!(matches!(error, ReportError::Folder { .. }), "{error}");
+    assert_matches!(error, ReportError::Folder { .. });
     assert!(error.to_string().contains("out"), "{error}");
     assert_eq!(fs::read_to_string(&file_in_the_way).unwrap(), "mine");
     assert_eq!(file_names(root.path()), ["out"]);

@@ -190,7 +190,7 @@ fn count_distance(observed: f64, expected: f64, cluster: f64) -> f64 {
 
 /// The sample variance. It is 0 for equal values or a single one, and infinite if only some are infinite.
 pub fn variance(values: &[f64]) -> f64 {
-    if values.windows(2).all(|pair| pair[0].total_cmp(&pair[1]).is_eq()) {
+    if values.array_windows().all(|[value, next]| value.total_cmp(next).is_eq()) {
         return 0.0;
     }
     let count = values.len() as f64;

@@ -95,8 +95,8 @@ impl Randomness {
 
 /// Whether the gaps between messages keep changing for most of a log's time. Seeds already vary its counts.
 fn is_sample(log: &Log) -> bool {
-    let gaps_us = Vec::from_iter(log.rows.windows(2).map(|pair| pair[1].at_us - pair[0].at_us));
-    let uneven = gaps_us.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) > ROUNDING_US);
+    let gaps_us = Vec::from_iter(log.rows.array_windows().map(|[row, next]| next.at_us - row.at_us));
+    let uneven = gaps_us.array_windows().filter(|[gap, next]| gap.abs_diff(*next) > ROUNDING_US);
     log.resolution != Resolution::Counts && 2 * uneven.map(|pair| pair[1]).sum::<u64>() > log.length_us
 }
 

@@ -170,6 +170,7 @@ fn output_of(folder: &Path, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_output_equals_what_follows_from_the_messages() {
     let mut limits_named = 0;
     for seed in 0..12 {

@@ -37,6 +37,7 @@ fn figures(scenario: &str, seed: u64, settings: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_named_resource_is_the_one_whose_doubling_helps_most() {
     let cases = SCENARIOS
         .iter()

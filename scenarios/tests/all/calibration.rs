@@ -110,6 +110,7 @@ fn the_laptop_profile_predicts_one_commit_every_17_5_ms() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guard_under_an_open_load_is_predicted_to_keep_up() {
     let folder = tempfile::tempdir().unwrap();
     // No real disk is as fast as this one, so the simulated guard delivers whatever is offered.

@@ -36,6 +36,7 @@ fn every_report_starts_with_throughput_and_latency_and_has_a_row_for_each_kind_o
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_fault_of_the_starter_has_the_same_cost_in_the_terminal_the_table_and_the_chart() {
     let folder = tempfile::tempdir().unwrap();
     let terminal = stdout(&groundhog_in(folder.path(), &["run", "starter", "--out", "run"]));

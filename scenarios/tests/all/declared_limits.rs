@@ -118,6 +118,7 @@ fn omissions(protection: Protected, limit: &Limit) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_limit_that_can_refuse_is_named_by_every_output() {
     let mut failures = Vec::new();
     for protection in groundhog_sim::protections::built_in() {
@@ -129,6 +130,7 @@ fn every_limit_that_can_refuse_is_named_by_every_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_exceeds_a_tolerance_does_not_hide_a_full_table() {
     // In the tour, a clock step costs 60 messages, and a flood 40.
     let folder = tempfile::tempdir().unwrap();

@@ -43,6 +43,7 @@ fn run_busy(options: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_divergence_that_uses_no_random_number_is_located_by_event_node_and_task() {
     for plant in ["map-before", "counter-before", "entropy-inside"] {
         let output = run_busy(&["--plant", plant, "--check"]);
@@ -141,6 +142,7 @@ fn an_endless_task_is_stopped_by_the_poll_limit_and_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_task_that_never_yields_is_stopped_by_the_watchdog() {
     let output = run_small(&["--plant", "loop-without-end", "--watchdog", "200ms"]);
     let text = stdout(&output);

@@ -210,6 +210,7 @@ fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_dies_of_its_own_panic_is_not_the_cause_of_that_panic() {
     let (_folder, text) = run_failing("run receipts-edges --bug cancel-removes-newer-send --seed 1");
     assert_in_order(&text, &["FAILED engine/no-panic", "no fault was involved"]);

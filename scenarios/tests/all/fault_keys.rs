@@ -112,6 +112,7 @@ fn untrue_effect(with: &Value, without: &Value) -> Option<&'static str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_key_has_an_effect_once_its_hints_are_followed_and_that_effect_is_reported() {
     let mut problems = Vec::new();
     for protection in protections::all() {

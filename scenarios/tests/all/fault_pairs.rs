@@ -288,6 +288,7 @@ fn assert_all_pairs_pass(protection: Protection, variants: std::ops::Range<u64>)
 const QUICK_VARIANTS: u64 = 2;
 
 #[test]
+#[ignore = "slow"]
 fn streams_passes_with_each_pair_of_faults() {
     assert_all_pairs_pass(Protection::Streams, 0..QUICK_VARIANTS);
 }

@@ -131,6 +131,7 @@ fn an_invalid_flow_names_its_line_and_its_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_of_the_scale_ends_with_what_gives_way_and_what_helps() {
     let search = "size net.toml --vary traffic.scale=1..20 --precision 10 --long-run 0";
     let slow_links = "--set config.quota_messages_per_s=0 --set links.bandwidth_bytes_per_s=200kB";

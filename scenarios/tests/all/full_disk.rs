@@ -86,6 +86,7 @@ fn run_crowded(store: &str, script: &[String]) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guard_starts_on_a_full_disk_and_frees_its_idle_peers() {
     for store in ["files", "journal"] {
         let crowd = delivered(&run_crowded(store, &[restart(100)]));

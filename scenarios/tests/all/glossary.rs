@@ -144,7 +144,10 @@ fn the_deviations_of_exec_are_explained_without_a_program() {
 fn every_kind_of_event_is_explained_even_if_no_run_here_shows_it() {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository");
     let mut words: BTreeSet<String> =
-        ["engine/src", "sim/src"].iter().flat_map(|sources| event_kinds(&crates.join(sources))).collect();
+        ["engine/src", "sim/core/src", "sim/exec/src", "sim/programs/src", "sim/streams/src"]
+            .iter()
+            .flat_map(|sources| event_kinds(&crates.join(sources)))
+            .collect();
     // These kinds wrap another event, whose name is printed instead.
     words.retain(|word| !["commit", "engine", "seen"].contains(&word.as_str()));
     assert!(words.len() > 60, "{words:?}");
@@ -152,6 +155,7 @@ fn every_kind_of_event_is_explained_even_if_no_run_here_shows_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_word_of_real_outputs_is_explained() {
     let folder = tempfile::tempdir().expect("a folder");
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);

@@ -2,7 +2,7 @@
 //! behaviour cannot change unnoticed. A change that alters one fails here, and its commit message must
 //! explain why.
 
-use crate::common::{groundhog, stdout_json};
+use crate::common::{groundhog, in_parallel, stdout_json};
 use serde_json::Value;
 use std::fmt::Write;
 use std::path::Path;
@@ -34,12 +34,12 @@ pub static QUICK_RUNS: LazyLock<Vec<RepeatedRun>> =
     LazyLock::new(|| repeat_runs(|scenario| !LONG_SCENARIOS.contains(&scenario)));
 
 fn repeat_runs(is_selected: fn(&str) -> bool) -> Vec<RepeatedRun> {
-    let repeat = |[scenario, seed, recorded_fingerprint]: [&'static str; 3]| {
+    let repeat = |&[scenario, seed, recorded_fingerprint]: &[&'static str; 3]| {
         let output = groundhog(&["run", scenario, "--seed", seed, "--json"]);
         let has_passed = output.status.success();
         RepeatedRun { scenario, seed, recorded_fingerprint, has_passed, summary: stdout_json(&output) }
     };
-    golden_runs().filter(|[scenario, ..]| is_selected(scenario)).map(repeat).collect()
+    in_parallel(&Vec::from_iter(golden_runs().filter(|[scenario, ..]| is_selected(scenario))), repeat)
 }
 
 #[test]

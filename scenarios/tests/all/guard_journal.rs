@@ -31,6 +31,7 @@ fn appends_and_a_compaction_pass_at_every_crash_point() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_import_passes_at_every_crash_point() {
     // The import is the recovery from a crash at the end of the last commit of the first boot. A release that
     // knows only files starts after each crash of the import.

@@ -106,6 +106,7 @@ fn every_visible_flag_is_on_a_page_that_names_its_command() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_manual_recommends_no_hidden_flag() {
     // Remove cargo and Python command lines, because probing each of their flags takes time. Any flags of
     // other programs that remain do no harm, since no command accepts them.

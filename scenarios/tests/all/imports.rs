@@ -115,8 +115,6 @@ fn build_graph(imports: &[Import]) -> Graph {
     let (reexports, imports): (Vec<_>, Vec<_>) = imports.iter().partition(|import| import.module.is_empty());
     let mut graph = Graph::new();
     for Import { module, item } in imports {
-        // An exported macro names its own module by the public path, which repeats the private one below `internal`.
-        let item = if item[0] == "internal" { &item[1..] } else { item };
         // An item that the crate root re-exports counts as an import of the module that defines it.
         let reexport = reexports.iter().find(|reexport| reexport.item.last() == item.first());
         let from = &module[0];
@@ -138,11 +136,11 @@ fn crate_imports(name: &str) -> Vec<Import> {
 }
 
 /// Tests share these, because tokenizing the simulator takes seconds.
-static SIMULATOR_IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| crate_imports("sim"));
+static SIMULATOR_IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| crate_imports("sim/core"));
 
 fn crate_graph(name: &str) -> Graph {
     let graph =
-        if name == "sim" { build_graph(&SIMULATOR_IMPORTS) } else { build_graph(&crate_imports(name)) };
+        if name == "sim/core" { build_graph(&SIMULATOR_IMPORTS) } else { build_graph(&crate_imports(name)) };
     assert!(!graph.is_empty(), "found no imports in {name}");
     graph
 }
@@ -172,7 +170,7 @@ fn shortest_cycle(graph: &Graph) -> Option<Vec<&str>> {
 #[test]
 fn no_crate_has_an_import_cycle() {
     let mut cycles = Vec::new();
-    for name in ["engine", "sim", "reports", "scenarios"] {
+    for name in ["engine", "sim/core", "sim/programs", "sim/exec", "reports", "scenarios"] {
         if let Some(cycle) = shortest_cycle(&crate_graph(name)) {
             cycles.push(format!("{name}: {}", cycle.join(", ")));
         }
@@ -192,7 +190,7 @@ fn documented_modules(heading: &str, prefix: &str) -> Vec<&'static str> {
 
 #[test]
 fn a_module_imports_only_those_that_the_manual_lists_before_it() {
-    for (name, heading, prefix) in [("sim", "| Module of", ""), ("scenarios", "| Folder of", "src/")] {
+    for (name, heading, prefix) in [("sim/core", "| Module of", ""), ("scenarios", "| Folder of", "src/")] {
         let graph = crate_graph(name);
         let modules = documented_modules(heading, prefix);
         assert!(import_chain(&graph, modules[modules.len() - 1], modules[0]).is_some());
@@ -207,20 +205,16 @@ fn a_module_imports_only_those_that_the_manual_lists_before_it() {
 
 #[test]
 fn the_model_of_streams_imports_no_invariant() {
-    let mut imports = Vec::from_iter(&*SIMULATOR_IMPORTS);
-    imports.retain(|import| import.module.join("::").starts_with("protections::streams::model"));
+    let mut imports = crate_imports("sim/streams");
+    imports.retain(|import| import.module.join("::").starts_with("model"));
     assert!(!imports.is_empty());
     for Import { module, item } in imports {
         let item = item.join("::");
-        assert!(
-            !item.starts_with("protections::streams::invariants"),
-            "{} imports {item}",
-            module.join("::")
-        );
+        assert!(!item.starts_with("invariants"), "{} imports {item}", module.join("::"));
     }
 }
 
-/// The parts of `sim/src/external/`. Each may import only those before it.
+/// The parts of `sim/exec/`. Each may import only those before it.
 const EXTERNAL_PARTS: [&str; 12] = [
     "system",
     "protocol",
@@ -240,13 +234,12 @@ const EXTERNAL_PARTS: [&str; 12] = [
 fn the_parts_of_external_are_layers_and_their_files_have_no_cycle() {
     let rank = |part: &str| EXTERNAL_PARTS.iter().position(|known| *known == part);
     let mut files = Graph::new();
-    for Import { module, item } in &*SIMULATOR_IMPORTS {
-        let ([from_top, from @ ..], [to_top, to @ ..]) = (&module[..], &item[..]) else { continue };
-        // The root only re-exports, and a path to the root is a visibility.
-        if from_top != "external" || to_top != "external" || from.is_empty() || to.is_empty() {
+    for Import { module: from, item: to } in &crate_imports("sim/exec") {
+        // The root only re-exports.
+        if from.is_empty() {
             continue;
         }
-        let example = format!("{} imports {}", module.join("::"), item.join("::"));
+        let example = format!("{} imports {}", from.join("::"), to.join("::"));
         assert!(rank(&to[0]).is_some() && rank(&to[0]) <= rank(&from[0]), "{example}");
         if from[0] == to[0] && from.len() > 1 && to.len() > 1 && from[1] != to[1] {
             files.entry(from[..2].join("::")).or_default().insert(to[..2].join("::"), example);

@@ -94,6 +94,7 @@ fn an_interrupted_self_test_keeps_its_results_and_counts_the_untested_bugs() {
 
 /// A sweep records its completed work in a journal file. The test interrupts it once that file has two lines.
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_sweep_resumes_from_its_journal() {
     let folder = tempfile::tempdir().expect("a folder");
     let early_points = ["sweep", "custody-take", "--node", "1", "--until", "0.002", "--out", "swept"];

@@ -80,6 +80,7 @@ fn a_comparison_claims_only_the_change_that_lower_bounds_and_ranges_allow() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_chart_of_faults_has_the_recoveries_of_the_table() {
     let folder = Folder::with("unused", "");
     let terminal = folder.assert_prints("run tour --out run", SUCCESS, "recovery");

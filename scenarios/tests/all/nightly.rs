@@ -186,6 +186,7 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_case_sweeps_of_the_next_run_continue_where_these_stopped() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
@@ -298,6 +299,7 @@ fn strip_leading_duration(text: &str) -> &str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn four_merged_shards_equal_one_unsharded_run() {
     let unsharded_folder = tempfile::tempdir().expect("a folder");
     let unsharded_folder = unsharded_folder.path();

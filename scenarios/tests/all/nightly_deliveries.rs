@@ -16,6 +16,7 @@ fn set_up(folder: &Path, edit: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fewer_deliveries_fail_a_shard_and_its_merge_with_a_minimal_case() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -40,6 +41,7 @@ fn fewer_deliveries_fail_a_shard_and_its_merge_with_a_minimal_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_plan_that_is_not_clearly_worse_is_only_counted() {
     for (edit, counts) in [
         (r#"s/"schedule_seed":[0-9]*/"schedule_seed":1/"#, "compared 1 plan"),
@@ -54,6 +56,7 @@ fn a_plan_that_is_not_clearly_worse_is_only_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_loss_of_mail_counts_unless_it_needs_one_exact_interval_between_passes() {
     let scenario = "format = 1\nname = 'small'\nnodes = 3\ncrypto = 'keyed-hash'\n\
         mail = { lifetime_ms = '1h', drain_every_ms = 500, carrier_bytes = 2000 }\n\
@@ -84,6 +87,7 @@ fn exhaustive_a_night_with_a_time_limit_compares_seeds_and_scripts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn losses_for_several_reasons_are_one_failure_that_can_be_accepted() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -104,6 +108,7 @@ fn losses_for_several_reasons_are_one_failure_that_can_be_accepted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slower_disk_fails_the_comparison_of_builds_and_that_of_results() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

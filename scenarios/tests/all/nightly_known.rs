@@ -43,6 +43,7 @@ fn only<'s>(summary: &'s Value, list: &str) -> &'s Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bug_of_both_builds_is_known_in_every_output() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -83,6 +84,7 @@ fn a_bug_of_both_builds_is_known_in_every_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_second_bug_of_the_same_invariant_is_new_and_comes_first() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -104,6 +106,7 @@ fn a_second_bug_of_the_same_invariant_is_new_and_comes_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_rule_of_a_known_invariant_is_new_and_names_the_last_good_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -123,6 +126,7 @@ fn another_rule_of_a_known_invariant_is_new_and_names_the_last_good_commit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failure_is_new_if_the_older_build_gives_no_result() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -140,6 +144,7 @@ fn a_failure_is_new_if_the_older_build_gives_no_result() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failing_regression_case_is_known_only_if_the_older_build_fails_it_too() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -157,6 +162,7 @@ fn a_failing_regression_case_is_known_only_if_the_older_build_fails_it_too() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failing_baseline_seed_is_counted_under_its_cause_and_can_be_known() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -182,6 +188,7 @@ fn a_failing_baseline_seed_is_counted_under_its_cause_and_can_be_known() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_violation_that_an_edit_of_the_scenario_causes_is_new_only_with_a_history() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

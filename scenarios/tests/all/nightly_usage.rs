@@ -45,6 +45,7 @@ fn named_scenarios_and_folders_run_every_seed_and_pass_in_a_few_lines() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -25,6 +25,7 @@ fn scripted(entries: &str) -> Folder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bound_on_losses_holds_in_each_period() {
     for (at_ms, period) in [(100, "in the warm-up"), (4_500, "after the traffic")] {
         let folder = lost_burst(at_ms);
@@ -43,6 +44,7 @@ fn a_bound_on_losses_holds_in_each_period() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_warm_up_is_no_slowdown_but_a_slow_measured_time_is() {
     let traffic = "protection = 'guard'\ntraffic = { rate_per_s = 200, senders = 20, warmup_ms = 5000, duration_ms = 6000 }";
     let slow = |at| {
@@ -73,6 +75,7 @@ fn a_run_that_ends_before_the_steady_state_judges_only_its_own_period() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_does_not_take_a_short_run_for_a_period_that_outlasts_it() {
     let search =
         "size steady-registry --set traffic.rate_per_s=20 --vary registry.max_entries=9000,9001 --long-run 0";

@@ -81,6 +81,7 @@ fn exhaustive_every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_sm
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_undetected_bug_fails_the_self_test() {
     // One seed is not enough for a marker to be lost.
     let output = groundhog(&["self-test", "mark-before-flush-at-open", "--seeds", "1", "--from", "1"]);

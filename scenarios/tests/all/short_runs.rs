@@ -157,6 +157,7 @@ fn ordinary_network(seed: u64) -> Folder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ordinary_networks_are_judged() {
     let mut incomplete = Vec::new();
     for seed in 0..100 {

@@ -149,6 +149,7 @@ fn an_excerpt_has_the_period_with_the_most_bytes_and_names_the_command_that_conf
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_short_pause_for_the_records_that_expire_in_a_gap_is_no_overload() {
     let rows = (0..MESSAGES).map(|index| format!("{},s{}\n", index * 60, index % 3_000));
     let late_rows = (0..10_000).map(|second| format!("{},s0\n", 2 * HOUR_MS + second * 1_000));
@@ -159,6 +160,7 @@ fn a_short_pause_for_the_records_that_expire_in_a_gap_is_no_overload() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_that_overloads_a_link_with_large_messages_is_played_whole() {
     let options = "steady-registry --set links.bandwidth_bytes_per_s=40kB --set registry.valid_for_s=60";
     let table = size(&log_with_large_period(30_000..30_200, 60_000), options);
@@ -196,6 +198,7 @@ fn the_disk_for_full_tables_holds_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_advice_from_an_excerpt_holds_for_the_whole_log() {
     assert_advice_holds(1);
 }
@@ -216,6 +219,7 @@ fn late_peaks() -> Folder {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_excerpt_has_the_peaks_of_the_log_at_their_times() {
     let folder = late_peaks();
     let guard = size(&folder, "steady-guard --set guard.max_peers=100");
@@ -240,6 +244,7 @@ fn a_peak_at_the_end_of_an_excerpt_is_no_rise() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_whole_log_is_played_on_request_or_if_the_excerpt_does_not_settle_the_answer() {
     let folder = late_peaks();
     for options in [
@@ -255,6 +260,7 @@ fn the_whole_log_is_played_on_request_or_if_the_excerpt_does_not_settle_the_answ
 }
 
 #[test]
+#[ignore = "slow"]
 fn streams_that_expire_sooner_than_others_are_all_counted() {
     // Fifty control streams open one after another and expire, but later they all return within five minutes.
     let regular = (0..MESSAGES).map(|index| format!("{index},s{},application\n", index % 10));

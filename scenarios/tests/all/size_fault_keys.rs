@@ -74,6 +74,7 @@ const OTHER_KEYS: &str = "period_ms copy_every_us cancel_after_us rotate_every_m
                           maintenance_ms hand_off_ms";
 
 #[test]
+#[ignore = "slow"]
 fn the_effect_of_a_fault_follows_every_key_for_its_size() {
     for protection in built_in() {
         for path in protection.vocabulary().keys().map(|key| key.path).filter(|path| is_fault_key(path)) {

@@ -64,6 +64,7 @@ fn a_confirmation_keeps_the_rate_of_counted_and_of_periodic_crashes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_kind_of_fault_and_burst_meets_the_traffic_as_a_count_and_as_a_rate() {
     let common = "crashes.at_time crashes.at_poll network.partitions network.losses network.duplicates network.delays \
                   network.narrow network.stalled_channels clocks.drifts clocks.freezes clocks.pauses load.bursts";

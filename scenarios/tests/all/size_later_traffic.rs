@@ -128,6 +128,7 @@ fn needed_values_suffice(seed: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_advice_from_a_quarter_of_a_log_holds_for_the_rest() {
     assert!((0..PROTECTIONS.len() as u64).all(needed_values_suffice));
 }

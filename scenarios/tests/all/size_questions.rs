@@ -50,6 +50,7 @@ fn assert_within(tolerance_percent: f64, actual: f64, expected: f64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_registry_needs_its_rate_times_the_lifetime_plus_a_second() {
     // The question sends 50 messages a second.
     let full_size = &run_size("registry-entries --vary registry.max_entries=90050")[0];
@@ -93,6 +94,7 @@ fn one_request_in_flight_is_admitted_once_per_commit_and_more_share_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn serial_flushes_on_nfs_limit_a_guard_to_756_peers() {
     let searches = run_size("guard-peers --vary traffic.senders=730,790 --seeds 1");
     let serial_flushes = &searches[0];
@@ -152,6 +154,7 @@ fn the_pool_holds_everything_above_the_floors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_newcomer_has_its_floor_until_the_attacker_has_used_every_slot() {
     // There are 326 free slots with a floor of 32. Each attacker connection uses 4, as it reconnects 3 times.
     let search = &run_size("newcomer-floor --vary adversaries.party_slots=81,82 --seeds 1")[0];

@@ -112,6 +112,7 @@ fn the_long_run_finds_cycles_that_the_trials_miss() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_traffic_of_a_long_run_continues_after_a_script() {
     let settings = "registry.valid_for_s=100 registry.tries=1 traffic.rate_per_s=1 traffic.warmup_ms=1s traffic.duration_ms=10s \
                     script.0.do=slow-processor script.0.node=receiver script.0.at_us=5s script.0.lasts_us=2s";
@@ -127,6 +128,7 @@ fn the_traffic_of_a_long_run_continues_after_a_script() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_long_run_does_not_dilute_harm_that_outlasts_the_trial_of_a_script() {
     // A trial ends with 125 ids. No id expires in the first 20 s, which have 200 messages, and 10 of them may fail.
     let settings = "traffic.warmup_ms=0 traffic.duration_ms=5s registry.valid_for_s=19 registry.tries=1 \

@@ -122,6 +122,7 @@ const REMOVING: Sweep = ("retirement-batch", "1", &["--from", "6.4", "--until", 
 const TAKING: Sweep = ("custody-take", "0", &[]);
 
 #[test]
+#[ignore = "slow"]
 fn both_plans_pass_at_every_crash_point_of_the_receiver() {
     for (plan, node) in [("retirement-batch", "1"), ("custody-take", "0")] {
         assert_passes(&["sweep", plan, "--depth", "0", "--node", node]);

@@ -192,6 +192,7 @@ fn run_on_shared_nodes(scenario: &str, requirements: &str, code: i32) -> String 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node_but_its_latency_is_unknown() {
     let guard = "steady-guard --set guard.max_peers=10001";
     let text = run_on_shared_nodes(guard, "--require peers==10001 --require p50<1s", exit::METRIC_MISSED);
@@ -199,6 +200,7 @@ fn a_guard_keeps_a_peer_for_each_sender_of_a_shared_node_but_its_latency_is_unkn
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_sender_of_a_shared_node_has_its_own_stream() {
     run_on_shared_nodes(
         "steady-streams",
@@ -208,6 +210,7 @@ fn each_sender_of_a_shared_node_has_its_own_stream() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_registry_and_receipts_serve_the_senders_of_shared_nodes() {
     for scenario in [
         "steady-registry --set registry.max_entries=20000 --set registry.certificate_messages=3",

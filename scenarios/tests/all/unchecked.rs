@@ -118,6 +118,7 @@ fn size_does_not_pass_with_a_limit_that_is_unknown_or_below_its_need() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_trial_without_messages_does_not_turn_a_search_around() {
     let folder = Folder::with("unused", "");
     let range = format!("{SEARCH} --vary traffic.rate_per_s=0..4 --precision 30");

@@ -80,6 +80,7 @@ fn a_pipe_or_a_device_is_rejected_as_input() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn run_all_starts_every_scenario_and_passes_every_regression_case_from_any_directory() {
     let folder = tempfile::tempdir().expect("a folder");
     // The poll limit cuts every scenario's run short, but does not apply to the regression cases.

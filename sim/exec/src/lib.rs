@@ -1,5 +1,6 @@
-//! Runs a real program, in any language, as every node of a simulation. This is the engine of
-//! `groundhog exec`.
+//! Runs a real program, in any language, as every node of a simulation. This is the engine of `groundhog exec`. It starts
+//! and confines the processes, mirrors their files on the simulated disks, and explains their failures. Start reading at
+//! `node`, which passes each request to a process and applies its answer.
 //!
 //! At each boot, the node's simulated disk is written to a real directory and the program starts there under
 //! strace. For each request, the trace is read up to the program's answer. The traced file operations are

@@ -1,9 +1,6 @@
-//! Simulates the streams protection.
-//!
-//! `workload` generates and validates plans, and `world` runs the engine on simulated nodes. `checkers`
-//! passes the resulting events to the `invariants`, `metrics` and `coverage` points, which share one `model`.
-//!
-//! This file lists the protection's scenario keys, bugs and invariants, and parses its plans.
+//! Simulates the streams protection. `workload` generates and validates plans, and `world` runs the engine on simulated
+//! nodes. `checkers` passes the resulting events to the `invariants`, `metrics` and `coverage` points, which share one
+//! `model`. Start reading at `world/set_up.rs`, which connects them for one run.
 
 pub(crate) mod checkers;
 #[doc(hidden)]

@@ -20,6 +20,7 @@ use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use groundhog_streams::workload::acts::Act;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 const INVARIANT: &str = "streams/at-most-once";
@@ -202,7 +203,7 @@ fn at_the_deadline_the_best_plan_so_far_is_returned_as_not_minimal() {
 fn a_passing_plan_cannot_be_shrunk() {
     let mut runner = FakeRunner::new(&|_| Some(OTHER_INVARIANT));
     let error = shrink(&large_plan(), INVARIANT, &mut runner, None).unwrap_err();
-    assert!(matches!(&error, ShrinkError::NotBroken { invariant } if invariant == INVARIANT), "{error}");
+    assert_matches!(&error, ShrinkError::NotBroken { invariant } if invariant == INVARIANT);
     assert_eq!(runner.runs, 1);
 }
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
+use std::assert_matches;
 
 #[tokio::test(start_paused = true)]
 async fn a_message_is_recorded_then_answered_then_handled() {
@@ -121,7 +122,7 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
         result = Box::pin(alice.send(BOB, message(Kind::Reply, 1), NO_JITTER)).fuse() => result,
         () = Box::pin(flood_with_openings(&world, &bob)).fuse() => unreachable!("the flood never ends"),
     };
-    assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
+    assert_matches!(result, Err(SendError::TimedOut { attempts: 3 }));
     let ordinary = alice.send(BOB, message(Kind::Ordinary, 2), NO_JITTER).await;
     assert_eq!(ordinary.unwrap(), Delivery::Acknowledged { attempt: 1 }, "ordinary messages are unaffected");
 }
@@ -131,7 +132,7 @@ async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
     let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     let malformed = bob.receive(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
-    assert!(matches!(malformed, Err(Dropped::Malformed(_))), "{malformed:?}");
+    assert_matches!(malformed, Err(Dropped::Malformed(_)));
     let id = MessageId([1; 16]);
     let attempt = FIRST_ATTEMPT;
     let receipt = bob.receive(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());

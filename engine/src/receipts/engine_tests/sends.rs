@@ -6,6 +6,7 @@
 use super::*;
 use crate::receipts::waits::NoPlace;
 use ReceiptKind::{Acknowledged, AttemptBegan, TimedOut};
+use std::assert_matches;
 
 #[tokio::test(start_paused = true)]
 async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
@@ -15,7 +16,7 @@ async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
     world.set_wire_policy(|frame| if is_receipt(frame) { Wire::Loses } else { Wire::Delivers });
     let max_jitter = Jitter([u16::MAX; 2]);
     let result = alice.send(BOB, message(Kind::Reply, 1), max_jitter).await;
-    assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
+    assert_matches!(result, Err(SendError::TimedOut { attempts: 3 }));
     let expected = [
         (0, AttemptBegan, 1),
         (10_000, TimedOut, 1),
@@ -96,7 +97,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
         assert!(wait.now_or_never().is_none());
     }
     let refused = send(256).now_or_never().expect("it is refused at once").unwrap_err();
-    assert!(matches!(refused, SendError::NoPlace(NoPlace::WaitsFull { limit: 256 })), "{refused:?}");
+    assert_matches!(refused, SendError::NoPlace(NoPlace::WaitsFull { limit: 256 }));
 
     // Cancelling a send frees its slot.
     drop(waiting.pop());
@@ -105,7 +106,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
 
     // The remaining sends still make all their attempts.
     for result in futures_util::future::join_all(waiting).await {
-        assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
+        assert_matches!(result, Err(SendError::TimedOut { attempts: 3 }));
     }
 }
 

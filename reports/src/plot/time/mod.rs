@@ -248,7 +248,9 @@ fn active_slices(figure: &Figure) -> u64 {
         Shape::Rates(series) | Shape::Longest(series) => {
             series.values().filter_map(|values| values.iter().rposition(|value| *value > 0)).max()
         }
-        Shape::Limit { over_time, .. } => over_time.windows(2).rposition(|pair| pair[0] != pair[1]),
+        Shape::Limit { over_time, .. } => {
+            over_time.array_windows().rposition(|[earlier, later]| earlier != later)
+        }
         _ => None,
     };
     last.map_or(0, |index| index as u64 + 1)

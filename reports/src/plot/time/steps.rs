@@ -29,7 +29,8 @@ pub(super) fn slices_per_step(counts: &[u64], slices: usize) -> usize {
 /// Whether most steps with events equal the next one, and no single step is a spike or a dip.
 fn is_level(count_per_step: &[u64]) -> bool {
     let busy_steps = count_per_step.iter().filter(|count| **count > 0).count();
-    let level_steps = count_per_step.windows(2).filter(|pair| pair[0] > 0 && pair[0] == pair[1]).count();
+    let level_steps =
+        count_per_step.array_windows().filter(|[count, next]| *count > 0 && count == next).count();
     // A larger spike is a burst, which no size of step would remove.
     let is_ripple =
         |three: &[u64]| three[0] == three[2] && (1..=three[0]).contains(&three[0].abs_diff(three[1]));

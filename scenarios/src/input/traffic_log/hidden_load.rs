@@ -123,7 +123,7 @@ pub fn check_intervals(rows: &[TimedRow], numeric_columns: &[String]) -> Result<
     let interval_us = spreads::usual_gap(&spreads::gaps(rows)).filter(|gap_us| *gap_us >= MIN_INTERVAL_US);
     let Some(interval_us) = interval_us.filter(|_| moments.len() >= MIN_MOMENTS) else { return Ok(()) };
     // A busy log of single messages has every second too, but a varying number of rows, and repeated senders.
-    let like_previous = moments.windows(2).filter(|pair| pair[0].len() == pair[1].len()).count();
+    let like_previous = moments.array_windows().filter(|[one, next]| one.len() == next.len()).count();
     let has_distinct_senders = |moment: &&[TimedRow]| {
         BTreeSet::from_iter(moment.iter().map(|timed| timed.row.sender_number())).len() == moment.len()
     };

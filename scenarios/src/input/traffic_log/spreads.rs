@@ -116,7 +116,7 @@ fn set_spread(rows: &mut [TimedRow], spread_us: i64) {
 
 /// The distances between consecutive different times.
 pub fn gaps(rows: &[TimedRow]) -> Vec<i64> {
-    rows.windows(2).map(|pair| pair[1].us - pair[0].us).filter(|gap_us| *gap_us > 0).collect()
+    rows.array_windows().map(|[row, next]| next.us - row.us).filter(|gap_us| *gap_us > 0).collect()
 }
 
 /// The length of most gaps, give or take the tenth by which a collector can be late.

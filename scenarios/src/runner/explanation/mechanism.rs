@@ -6,36 +6,36 @@ use groundhog_sim::invariants::{About, InvariantKind};
 /// The label of the note.
 pub const MECHANISM_ONLY: &str = "mechanism only";
 
-/// The file below `sim/src` that holds the rule of each built-in mechanism invariant.
+/// The file below `sim/` that holds the rule of each built-in mechanism invariant.
 const RULES: &[(&str, &str)] = &[
-    ("commit/cost", "protections/streams/invariants/cost.rs"),
-    ("commit/release", "protections/streams/invariants/release.rs"),
-    ("commit/two-batches", "protections/streams/invariants/two_batches.rs"),
-    ("commit/undo-digest", "protections/streams/invariants/undo_digest.rs"),
-    ("engine/resources", "world/checks/resources.rs"),
-    ("guard/commit-cost", "protections/guard/invariants/commit_cost.rs"),
-    ("guard/journal", "protections/guard/invariants/journal.rs"),
-    ("guard/standing", "protections/guard/invariants/standing.rs"),
-    ("guard/verdict", "protections/guard/invariants/reference/mod.rs"),
-    ("links/framing", "protections/streams/conformance/framing.rs"),
-    ("links/pipeline", "protections/streams/world/node/lane/checks.rs"),
-    ("links/reassembly", "protections/streams/conformance/reassembly.rs"),
-    ("links/reference-tables", "protections/streams/conformance/references/mod.rs"),
-    ("links/scheduler", "protections/streams/conformance/scheduler.rs"),
-    ("registry/matches-model", "protections/registry/invariants/reference.rs"),
-    ("store/directory", "protections/streams/invariants/directory.rs"),
-    ("store/restart", "world/checks/restarts.rs"),
-    ("streams/defaults", "protections/streams/conformance/defaults.rs"),
-    ("streams/fork-evidence", "protections/streams/conformance/verification/evidence.rs"),
-    ("streams/lease", "protections/streams/invariants/lease.rs"),
-    ("streams/mail-drain", "protections/streams/conformance/drain.rs"),
-    ("streams/namespace-window", "protections/streams/conformance/namespace.rs"),
-    ("streams/quota", "protections/streams/invariants/quota.rs"),
-    ("streams/quota-charges", "protections/streams/invariants/quota_charges.rs"),
-    ("streams/relay-inbox", "protections/streams/conformance/carrier.rs"),
-    ("streams/restore", "protections/streams/invariants/restore.rs"),
-    ("streams/tables", "protections/streams/invariants/tables/mod.rs"),
-    ("streams/verification", "protections/streams/conformance/verification/mod.rs"),
+    ("commit/cost", "streams/src/invariants/cost.rs"),
+    ("commit/release", "streams/src/invariants/release.rs"),
+    ("commit/two-batches", "streams/src/invariants/two_batches.rs"),
+    ("commit/undo-digest", "streams/src/invariants/undo_digest.rs"),
+    ("engine/resources", "core/src/world/checks/resources.rs"),
+    ("guard/commit-cost", "programs/src/guard/invariants/commit_cost.rs"),
+    ("guard/journal", "programs/src/guard/invariants/journal.rs"),
+    ("guard/standing", "programs/src/guard/invariants/standing.rs"),
+    ("guard/verdict", "programs/src/guard/invariants/reference/mod.rs"),
+    ("links/framing", "streams/src/conformance/framing.rs"),
+    ("links/pipeline", "streams/src/world/node/lane/checks.rs"),
+    ("links/reassembly", "streams/src/conformance/reassembly.rs"),
+    ("links/reference-tables", "streams/src/conformance/references/mod.rs"),
+    ("links/scheduler", "streams/src/conformance/scheduler.rs"),
+    ("registry/matches-model", "programs/src/registry/invariants/reference.rs"),
+    ("store/directory", "streams/src/invariants/directory.rs"),
+    ("store/restart", "core/src/world/checks/restarts.rs"),
+    ("streams/defaults", "streams/src/conformance/defaults.rs"),
+    ("streams/fork-evidence", "streams/src/conformance/verification/evidence.rs"),
+    ("streams/lease", "streams/src/invariants/lease.rs"),
+    ("streams/mail-drain", "streams/src/conformance/drain.rs"),
+    ("streams/namespace-window", "streams/src/conformance/namespace.rs"),
+    ("streams/quota", "streams/src/invariants/quota.rs"),
+    ("streams/quota-charges", "streams/src/invariants/quota_charges.rs"),
+    ("streams/relay-inbox", "streams/src/conformance/carrier.rs"),
+    ("streams/restore", "streams/src/invariants/restore.rs"),
+    ("streams/tables", "streams/src/invariants/tables/mod.rs"),
+    ("streams/verification", "streams/src/conformance/verification/mod.rs"),
 ];
 
 fn mechanism_invariants() -> Vec<&'static str> {
@@ -53,7 +53,7 @@ pub fn are_all<'i>(invariants: impl IntoIterator<Item = &'i str>) -> bool {
 pub fn add_note(failure: Failure) -> Failure {
     let mut note = "the engine differs from its model, but this run violated no outcome invariant".to_owned();
     if let Some((_, file)) = RULES.iter().find(|(invariant, _)| *invariant == failure.what) {
-        note += &format!("; the rule is in sim/src/{file}");
+        note += &format!("; the rule is in sim/{file}");
     }
     failure.detail(MECHANISM_ONLY, note)
 }
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn every_mechanism_invariant_names_a_file_that_exists() {
-        let sim = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
+        let sim = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim");
         for (_, file) in RULES {
             assert!(sim.join(file).is_file(), "{file}");
         }

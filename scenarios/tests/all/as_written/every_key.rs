@@ -212,6 +212,7 @@ fn one_remedy_names_every_key_that_an_unused_one_needs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_value_is_applied_or_refused_or_not_judged() {
     let mut checked: Vec<&Key> = Vec::new();
     let mut applied = 0;

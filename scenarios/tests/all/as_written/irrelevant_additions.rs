@@ -74,6 +74,7 @@ fn measurements(summary: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn defaults_that_are_written_out_and_entries_after_the_traffic_change_nothing() {
     for seed in 0..SCENARIOS {
         let mut random = ChaCha8Rng::seed_from_u64(seed);

@@ -36,6 +36,17 @@ pub fn groundhog_in(folder: &Path, arguments: &[&str]) -> Output {
     command(arguments).current_dir(folder).env_remove("COLUMNS").output().expect("the command runs")
 }
 
+/// Maps `items` on all cores, and keeps their order.
+pub fn in_parallel<T: Sync, R: Send>(items: &[T], map: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| {
+        let chunks = items.chunks(items.len().div_ceil(threads).max(1));
+        let running =
+            Vec::from_iter(chunks.map(|chunk| scope.spawn(|| Vec::from_iter(chunk.iter().map(&map)))));
+        running.into_iter().flat_map(|thread| thread.join().expect("no item panics")).collect()
+    })
+}
+
 /// Standard output as text.
 pub fn stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()

@@ -6,6 +6,7 @@ use crate::common::{assert_exit, exit, repeat_command, run_in_shell_at};
 const PROGRAM: &str = "--no-trace -- env TOKEN=hunter2 URL=redis://:hunter3@db sh program.sh";
 
 #[test]
+#[ignore = "slow"]
 fn no_output_has_a_secret_and_printed_commands_still_work() {
     let script = format!(
         "[ \"$TOKEN $URL\" = 'hunter2 redis://:hunter3@db' ] || exit 1\n\

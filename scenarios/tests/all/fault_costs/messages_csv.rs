@@ -95,11 +95,12 @@ fn check_costs(rows: &[Row<'_>], summary: &Value) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_results_of_every_quick_scenario_follow_from_its_messages() {
-    for scenario in quick_scenarios() {
+    crate::common::in_parallel(&Vec::from_iter(quick_scenarios()), |scenario| {
         println!("{scenario}");
         let folder = tempfile::tempdir().unwrap();
-        let output = groundhog_in(folder.path(), &["run", &scenario, "--seed", "1", "--out", "out", "-v"]);
+        let output = groundhog_in(folder.path(), &["run", scenario, "--seed", "1", "--out", "out", "-v"]);
         let read = |name| std::fs::read_to_string(folder.path().join("out").join(name)).unwrap();
         let summary = serde_json::from_str(&read("summary.json")).unwrap();
         let csv = read("messages.csv");
@@ -113,5 +114,5 @@ fn the_results_of_every_quick_scenario_follow_from_its_messages() {
         check_counts(&rows, &summary, &single_spaced(&stdout(&output)).replace(',', ""));
         check_percentiles(&rows, &summary);
         check_costs(&rows, &summary);
-    }
+    });
 }

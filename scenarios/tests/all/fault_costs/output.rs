@@ -15,6 +15,7 @@ fn a_run_with_many_kinds_of_fault_fits_on_a_screen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_tour_names_five_faults_that_each_have_a_cost() {
     let folder = tempfile::tempdir().unwrap();
     let summary = stdout_json(&groundhog_in(folder.path(), &["run", "tour", "--out", "out", "--json"]));

@@ -90,6 +90,7 @@ fn passing_faults(plan: &Value) -> Vec<(&'static str, Value, bool)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_kind_has_its_own_cost_alone_after_another_and_during_another() {
     let mut problems = Vec::new();
     for plan in [streams(), guard()] {

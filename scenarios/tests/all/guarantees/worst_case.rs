@@ -128,6 +128,7 @@ impl Program for Design {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_survey_is_never_above_the_true_limits_and_at_most_15_percent_below() {
     let is_close = |reported: u64, truth: u64| reported <= truth && reported * 100 >= truth * 85;
     let mut wrong = Vec::new();

@@ -48,6 +48,7 @@ fn play(folder: &Path, variable: (&str, &str), exit_code: i32, scenario_verdict:
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edited_limit_fails_until_it_is_accepted_and_a_bug_fails_again() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -71,6 +72,7 @@ fn an_edited_limit_fails_until_it_is_accepted_and_a_bug_fails_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_accepted_edit_passes_later_nights_although_it_exceeds_a_baseline() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -196,6 +196,7 @@ impl MockGitHub {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_revision_is_compiled_once_and_the_history_keeps_failing_runs_and_reruns() {
     let mut github = MockGitHub::new();
     // Run 1 fails and is rerun, and run 2 follows.

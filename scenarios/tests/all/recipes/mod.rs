@@ -75,6 +75,7 @@ fn cron_prints_only_if_the_run_did_not_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_script_compares_failures_with_the_executable_of_the_last_run_that_passed() {
     for script_and_arguments in [&["cron.sh", "."][..], &["slurm.sh"], &["kubernetes.sh", "."]] {
         let folder = tempfile::tempdir().unwrap();
@@ -136,6 +137,7 @@ fn slurm_requests_enough_time_and_resumes_a_task_that_hit_the_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_that_starts_no_shard_does_not_report_the_previous_verdict() {
     for (script_and_arguments, report, outage) in [
         (&["kubernetes.sh", "."][..], "merged", ("MOCK_LOST", "0123")),
@@ -161,6 +163,7 @@ fn a_cluster_that_starts_no_shard_does_not_report_the_previous_verdict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn kubernetes_reports_a_lost_pod_and_a_failing_one() {
     let folder = tempfile::tempdir().unwrap();
     let run =

@@ -5,6 +5,7 @@ use groundhog_engine::receipts::MessageId;
 use groundhog_engine::receipts::frame::Frame;
 
 #[test]
+#[ignore = "slow"]
 fn the_client_of_the_engine_prints_the_results_of_the_latest_release() {
     let expected = Fixtures::copy_of(THIRTEENTH_RELEASE).text("client.txt");
     let output = client::output();

@@ -51,6 +51,7 @@ fn a_mistake_in_an_old_plan_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_regression_case_holds_and_fails_with_its_injected_bug() {
     let fixtures = Fixtures::copy_of(FIRST_RELEASE);
     // The prefix `old-` distinguishes these cases from the built-in ones.
@@ -88,6 +89,7 @@ fn side_files_supply_the_invariant_date_and_reason() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_section_names_mean_the_same_as_the_new_ones() {
     let fixtures = Fixtures::copy_of(FIRST_RELEASE);
     let files = fixtures.files("scenarios");

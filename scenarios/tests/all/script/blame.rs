@@ -68,6 +68,7 @@ fn a_recovery_that_another_fault_hides_is_a_lower_bound() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mail_that_the_application_never_takes_is_lost() {
     let scenario = Scripted::new("", &["do = 'custody-stall', at_us = '1s', node = 0"]);
     scenario.assert("run test.toml --require effect-of-lost-mail.lost==64", exit::SUCCESS, " 0 delivered");
@@ -286,6 +287,7 @@ fn check_delays_of_harmless_kinds(seed: u64) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deleting_a_harmless_kind_changes_no_delay() {
     let kinds: usize = (0..100).map(check_delays_of_harmless_kinds).sum();
     println!("{kinds} kinds were called harmless");

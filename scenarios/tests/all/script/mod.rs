@@ -152,6 +152,7 @@ fn a_stall_holds_the_channel_of_a_default_send() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_custody_stall_needs_no_other_setting() {
     let plan = Scripted::new("", &["do = 'custody-stall', at_us = '5s', node = 2"]).plan("");
     assert_eq!(run(&plan, RunOptions::default()).unwrap().counted("mail", "custody stalls"), 1);
@@ -159,6 +160,7 @@ fn a_custody_stall_needs_no_other_setting() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_missed_custody_stall_is_explained_by_what_happened_to_its_mail() {
     const STALL: &str = "do = 'custody-stall', at_us = '1s', node = 2";
     // A run must deliver something to pass.

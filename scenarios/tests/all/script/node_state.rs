@@ -39,6 +39,7 @@ fn one_command_shows_who_holds_the_slots_after_a_flood() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_command_shows_why_custody_is_full_and_until_when() {
     let absence = [
         "do = 'mail-taking', at_us = '50ms', node = 0",

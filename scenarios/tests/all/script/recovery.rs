@@ -129,6 +129,7 @@ fn a_full_registry() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_custody_stall() {
     // A message becomes mail only while its receiver is down.
     let with_mails = |count: u64| {

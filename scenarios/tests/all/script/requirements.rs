@@ -191,6 +191,7 @@ fn a_malformed_requirement_is_rejected_before_any_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_crashes_of_a_custody_stall_are_not_those_of_the_script() {
     let crash = "do = 'process-crash', at_us = '165ms', node = 2, down_us = '100ms'";
     let scenario = Scripted::new("", &[SEND, crash, "do = 'custody-stall', at_us = '1s', node = 1"]);

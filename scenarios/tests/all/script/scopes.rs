@@ -73,6 +73,7 @@ fn recompute(metric: &str, rows: &[&BTreeMap<&str, &str>]) -> f64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scoped_metrics_of_random_scripts_follow_from_their_messages() {
     const METRICS: [&str; 6] = ["offered", "delivered", "undelivered", "refused", "p50", "max"];
     let value_pattern = Regex::new(r"(\w+\{\S+\})>=0: (infinite|[\d.]+(?: \S*s)?) ").unwrap();

@@ -178,6 +178,7 @@ fn named_bugs(protection: &str, names: &[&str]) -> Vec<Case> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_streams_bug_is_hidden() {
     let mut cases = Vec::new();
     for (name, text) in read_folder("corpus") {

@@ -10,10 +10,10 @@ mod on_madsim;
 mod portable;
 pub mod progress;
 
-#[cfg(madsim)]
-use on_madsim as selected;
-#[cfg(not(madsim))]
-use portable as selected;
+cfg_select! {
+    madsim => { use on_madsim as selected; }
+    _ => { use portable as selected; }
+}
 
 pub(crate) use selected::{
     Handle, NodeHandle, NodeId, Runtime, StdClocks, add_node, drop_killed_tasks, prune, restart, spawn,

@@ -87,6 +87,10 @@ impl<K: PagedKey, V> PagedMap<K, V> {
         self.len
     }
 
+    pub const fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
     pub fn contains_key(&self, key: K) -> bool {
         self.get(key).is_some()
     }

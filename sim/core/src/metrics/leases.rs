@@ -24,11 +24,13 @@ pub struct Leases<C> {
     skipped: u64,
 }
 
-impl<C: Hash + Eq> Leases<C> {
-    pub fn new() -> Self {
+impl<C> Default for Leases<C> {
+    fn default() -> Self {
         Self { last_reserved: FxHashMap::default(), sequences: 0, writes: 0, skipped: 0 }
     }
+}
 
+impl<C: Hash + Eq> Leases<C> {
     /// Records a reservation, and returns whether it is the counter's first. `writes_lease` is true if the
     /// reservation wrote a new lease to the disk.
     pub fn reserve(

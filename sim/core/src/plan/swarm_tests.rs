@@ -27,6 +27,8 @@ fn levels_with(settings: &[(&'static str, Draw)]) -> Levels {
     const NODES: u32 = 8;
     const SEED: u64 = 4;
     let mut scenario = Scenario::new("", samples::protection(), NODES);
+    // A program has replays by default.
+    scenario.draws.insert("load.replays", Draw::Fixed(0));
     scenario.draws.extend(settings.iter().cloned());
     levels(&scenario, SEED)
 }

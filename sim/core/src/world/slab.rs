@@ -5,6 +5,12 @@ use std::ops::{Index, IndexMut};
 #[derive(Clone, Debug)]
 pub struct Slab<T>(slab::Slab<T>);
 
+impl<T> Default for Slab<T> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<T> Slab<T> {
     pub const fn new() -> Self {
         Self(slab::Slab::new())

@@ -46,7 +46,7 @@ impl GuardInstrument {
         Self {
             limits: config.limits,
             store: config.store,
-            leases: Leases::new(),
+            leases: Leases::default(),
             peers: SortedMap::new(),
             staged: SortedMap::new(),
             record_names: SortedMap::new(),

@@ -60,7 +60,7 @@ impl StreamsInstrument {
         Self {
             tracer: Tracer::new(config.clone()),
             config,
-            leases: Leases::new(),
+            leases: Leases::default(),
             sender_streams: SortedMap::new(),
             quotas: SortedMap::new(),
             mail_latency: Latency::default(),

@@ -16,6 +16,7 @@ use crate::streams::key::Class;
 use crate::streams::record::{CUSTODY_MAX_ENTRIES, Introducer};
 use crate::streams::transaction::Transaction;
 use crate::streams::{TakeError, Taking};
+use std::assert_matches;
 
 const INBOX: Introducer = Introducer::Inbox;
 const CONNECTION: Introducer = DEFAULT_INTRODUCER;
@@ -51,7 +52,7 @@ impl TestNode {
     /// Delivers a mail, and checks that it is admitted as new.
     async fn deliver_new(&self, mail: Transaction) {
         let verdict = self.deliver(mail).await;
-        assert!(matches!(verdict, "first" | "advance"), "{verdict}");
+        assert_matches!(verdict, "first" | "advance");
     }
 
     /// Removes the mail from custody in memory. The future completes once that is durable.

@@ -48,6 +48,8 @@ use machine::{node_events, ring_events};
 use messages::{admission_events, sending_events};
 use std::sync::Arc;
 
+inventory::submit!(groundhog_core::protections::InitialList(|| vec![streams::Streams.into()]));
+
 /// Converts a streams event to the form that all protections share, and passes it to `use_event`.
 pub fn with_ledger_event<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
     match event {

@@ -26,6 +26,11 @@ fn single_level(kind: Kind, level: Level) -> Levels {
     [(kind.to_owned(), level)].into_iter().collect()
 }
 
+#[test]
+fn no_kind_has_a_level_by_default() {
+    assert!(levels(&groundhog_core::plan::Scenario::new("", Streams.into(), 8), 4).is_empty());
+}
+
 /// The number of seeds in the tests that try several.
 const SEEDS: u64 = 12;
 
