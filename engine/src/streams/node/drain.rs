@@ -87,8 +87,8 @@ pub(super) struct DrainPass<'a, Tag, A, D> {
 /// After a cancellation, the next pass delivers the mail.
 impl<Tag, A, D> Drop for DrainPass<'_, Tag, A, D> {
     fn drop(&mut self) {
-        // A group may also have used up the time that its first dispatch needed.
-        if self.group.is_some() || (!self.has_dispatched && !self.admitted.is_empty()) {
+        // A group may also have used up the time that its first dispatch needed. A single mail is no faster without one.
+        if self.group.is_some() || (!self.has_dispatched && self.admitted.len() > 1) {
             self.node.cancelled_groups.fetch_add(1, Ordering::Relaxed);
         }
         for (mail, _) in &self.admitted {

@@ -40,8 +40,9 @@ impl Node {
     ///
     /// Mail that fits into custody shares its batches, and is dispatched once all of it is durable. After a failed
     /// write, the mail is tried again. At a limit, the stream waits for the next call. If custody is full, all new mail
-    /// does. Mail needs no message tokens. After two calls were cancelled before their first dispatch, mail is admitted and
-    /// dispatched one at a time until a call has dispatched all of its own.
+    /// does. Mail needs no message tokens. After two calls were cancelled before their first dispatch finished, mail is
+    /// admitted and dispatched one at a time, and direct messages do not wait for it. This lasts until a call dispatches
+    /// mail and finishes.
     ///
     /// Dispatched mail stays in custody and is dispatched again after a restart. The application must
     /// therefore act on it only after [`Node::take_mail`] has succeeded.

@@ -162,6 +162,18 @@ impl Application<()> for Stuck {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_handler_of_a_single_mail_does_not_end_the_grouping() {
+    let node = boot(&TestMachine::new(), None).await;
+    for inbox in [vec![other_mail(0)], vec![other_mail(1)], (0..10).map(mail).collect()] {
+        let mails = inbox.len();
+        let stuck = Stuck(Mutex::new(0));
+        let pass = node.drain_inbox(inbox, &stuck, drop);
+        assert!(tokio::time::timeout(Duration::from_secs(1), pass).await.is_err());
+        assert_eq!(*locked(&stuck.0), mails);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn after_two_passes_timed_out_in_their_first_dispatch_the_next_dispatches_at_once() {
     let node = boot(&TestMachine::new(), None).await;
     for expected_admissions in [10, 10, 1] {

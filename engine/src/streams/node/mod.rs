@@ -57,7 +57,7 @@ pub struct Node {
     /// A later pass over the relay inbox skips this mail instead of dispatching it again.
     untaken_mail: Mutex<BTreeMap<Digest, WallMs>>,
     mail_gate: MailGate,
-    /// The drain passes that were cancelled during their group, since one last finished with mail.
+    /// The drain passes that were cancelled before their first dispatch finished, since one last finished with mail.
     cancelled_groups: AtomicU32,
     /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
     first_links: Mutex<BTreeMap<Did, Arc<Link>>>,
