@@ -57,8 +57,8 @@
 //! | Measure something | [`metrics::Instrument`], [`figures`] |
 //! | Generate, store and run plans | [`plan`], [`run`], [`outcome`] |
 //!
-//! These pages are the supported API. Other public items serve Groundhog's own crates, and are
-//! documented in the source. `docs/development/architecture.md` describes the internals.
+//! These pages are the supported API. This crate re-exports it from `groundhog-core`, and lists the built-in
+//! protections. `docs/development/architecture.md` describes the other crates.
 //!
 //! # Features
 //!
@@ -66,6 +66,10 @@
 //! protection needs none of them. `external` supports programs that run in a separate process.
 
 pub mod protections;
+
+#[cfg(feature = "external")]
+#[doc(hidden)]
+pub use groundhog_exec as external;
 
 #[doc(inline)]
 pub use groundhog_core::{

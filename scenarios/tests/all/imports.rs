@@ -215,7 +215,7 @@ fn the_model_of_streams_imports_no_invariant() {
 }
 
 /// The parts of `sim/exec/`. Each may import only those before it.
-const EXTERNAL_PARTS: [&str; 12] = [
+const EXEC_PARTS: [&str; 12] = [
     "system",
     "protocol",
     "files",
@@ -231,8 +231,8 @@ const EXTERNAL_PARTS: [&str; 12] = [
 ];
 
 #[test]
-fn the_parts_of_external_are_layers_and_their_files_have_no_cycle() {
-    let rank = |part: &str| EXTERNAL_PARTS.iter().position(|known| *known == part);
+fn the_parts_of_exec_are_layers_and_their_files_have_no_cycle() {
+    let rank = |part: &str| EXEC_PARTS.iter().position(|known| *known == part);
     let mut files = Graph::new();
     for Import { module: from, item: to } in &crate_imports("sim/exec") {
         // The root only re-exports.

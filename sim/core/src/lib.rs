@@ -3,7 +3,7 @@
 //! code under test joins through [`protection::Protection`], or through the simpler [`program::Program`]. Start reading
 //! at [`run::run`].
 //!
-//! Users import these modules from `groundhog_sim`. The hidden items serve Groundhog's other crates, and any release can
+//! Users import the documented modules from `groundhog_sim`. The hidden items serve Groundhog's other crates, and any release can
 //! change them.
 
 #[doc(hidden)]

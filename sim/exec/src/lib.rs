@@ -1,4 +1,4 @@
-//! Runs a real program, in any language, as every node of a simulation. This is the engine of `groundhog exec`. It starts
+//! Runs a real program, in any language, as every node of a simulation. It implements `groundhog exec`. It starts
 //! and confines the processes, mirrors their files on the simulated disks, and explains their failures. Start reading at
 //! `node`, which passes each request to a process and applies its answer.
 //!

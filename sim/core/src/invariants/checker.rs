@@ -1,7 +1,7 @@
 //! Runs the checkers of one simulation, for any protection.
 //!
 //! [`Checkers`] routes events, caps violations, enforces the plan's limits on deviations and adds up the results. The
-//! public traits for writing invariants (`Invariant`, `program::Judge` and streams' `Monitor`) are adapted to [`Checker`].
+//! traits for writing invariants (`Invariant`, `program::Judge` and the `Monitor` of streams) are adapted to [`Checker`].
 
 mod boxed;
 

@@ -305,7 +305,7 @@ impl Messages {
             }
         }
         outcome.account.clone_from(&self.account);
-        // The monitor of a third-party protection may have counted its messages itself.
+        // The event reader of a third-party protection may have counted its messages itself.
         if outcome.intended == 0 {
             outcome.intended = self.account.offered();
             outcome.dispatched = outcome.intended - undelivered.len() as u64;

@@ -180,7 +180,7 @@ impl Limit {
     }
 }
 
-/// What only the built-in protections need. A build may have none of them, so these are not private.
+/// What only the built-in protections need. They are in other crates, so these are public.
 #[doc(hidden)]
 impl Limit {
     #[doc(hidden)]

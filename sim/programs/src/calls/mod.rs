@@ -7,8 +7,6 @@
 //! `caller` checks three rules in every engine. The registry and receipts declare their calls in their own modules, and
 //! pass them through their reference models.
 
-// A build that lacks an engine uses only a part of the declarations.
-
 pub mod arguments;
 pub mod call;
 pub mod caller;

@@ -8,7 +8,7 @@ use groundhog_core::units::ActionId;
 use groundhog_core::words::{apart, counted};
 use serde::{Deserialize, Serialize};
 
-/// What a hostile peer sends. [`HostileKeys`] describes each kind.
+/// What a hostile peer sends. The keys that begin with `hostile_` describe each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Hostility {
