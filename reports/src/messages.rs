@@ -3,8 +3,8 @@
 use crate::csv::csv;
 use crate::overview::format_period;
 use groundhog_core::metrics::record::{MessageLog, MessageRecord};
-use groundhog_core::metrics::stages::Stage;
 use groundhog_core::outcome::account::FailureKind;
+use groundhog_core::outcome::measurements::Stage;
 use groundhog_core::units::SimTime;
 
 const COLUMNS: [&str; 12] = [

@@ -3,8 +3,8 @@
 use crate::format::duration;
 use crate::unit::Unit;
 use groundhog_core::metrics::readings::{Readings, Throughput};
-use groundhog_core::metrics::stages::{Stage, StageTimes, TimeSpent};
-use groundhog_core::plan::resource::Resource;
+use groundhog_core::outcome::measurements::Resource;
+use groundhog_core::outcome::measurements::{Stage, StageTimes, TimeSpent};
 use std::cmp::Reverse;
 
 /// A stage is named if it took more than the longest one, divided by this.

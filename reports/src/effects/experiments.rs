@@ -4,10 +4,10 @@ use super::label;
 use crate::format::count;
 use crate::overview::format_period;
 use groundhog_core::metrics::CUSTODY_STALL;
-use groundhog_core::metrics::effects::delays::Delays;
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
 use groundhog_core::metrics::readings::{Counts, KindEffect};
+use groundhog_core::outcome::measurements::Delays;
 
 /// The changes that differ from the traced costs, such as `30 fewer messages are refused`.
 pub(super) fn disagreement(measured: &KindEffect<'_>) -> Option<String> {

@@ -14,9 +14,9 @@ use groundhog_core::figures::LimitUse;
 use groundhog_core::ledger::causes::FULL_DISK;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
 use groundhog_core::metrics::effects::summary::{FaultEffect, OTHER_CAUSES};
-use groundhog_core::metrics::estimate::{Estimate, TimeRange};
 use groundhog_core::metrics::readings::{Floods, KindEffect, Readings};
 use groundhog_core::metrics::{CUSTODY_STALL, FLOOD, OVER_BUDGET};
+use groundhog_core::outcome::measurements::{Estimate, TimeRange};
 pub(crate) use groundhog_core::words::fault_name as label;
 use std::cmp::Reverse;
 

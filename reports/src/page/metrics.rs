@@ -12,7 +12,7 @@ use crate::totals::Totals;
 use groundhog_core::figures::{ByName, Shape};
 use groundhog_core::latency::Latency;
 use groundhog_core::metrics::STEADY_LATENCY;
-use groundhog_core::metrics::stages::TimeSpent;
+use groundhog_core::outcome::measurements::TimeSpent;
 use groundhog_core::units::SimTime;
 use hdrhistogram::Histogram;
 use maud::{Html, html};

@@ -4,7 +4,7 @@ use super::theme::{Colour, RECOVERY, SERIES};
 use super::{Axis, Band, Plot, Tick, to_f64};
 use crate::overview::format_period;
 use crate::stages::describe_shares;
-use groundhog_core::metrics::stages::{Stage, StageTimes};
+use groundhog_core::outcome::measurements::{Stage, StageTimes};
 
 const ROW_HEIGHT: u32 = 44;
 

@@ -5,7 +5,7 @@ use super::style::StyledCell;
 use crate::format::count;
 use crate::overview::per_second;
 use groundhog_core::metrics::Readings;
-use groundhog_core::metrics::by_node::End;
+use groundhog_core::outcome::measurements::End;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

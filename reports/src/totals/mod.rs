@@ -10,9 +10,10 @@ mod single_run;
 
 use crate::failure::Exit;
 use groundhog_core::figures::{ByName, Figure, LimitUse, Shape};
+use groundhog_core::metrics::Readings;
 use groundhog_core::metrics::capacity::fault_size::FaultSize;
-use groundhog_core::metrics::{Measurements, Readings};
 use groundhog_core::outcome::account::MessageAccount;
+use groundhog_core::outcome::measurements::Measurements;
 use groundhog_core::outcome::{Cut, Violation};
 use groundhog_core::plan::swarm::{Level, PerKind};
 use groundhog_core::plan::{Adjustment, Crypto};

@@ -4,8 +4,8 @@
 
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
-use groundhog_core::metrics::measurements::Bottleneck;
-use groundhog_core::plan::resource::Resource;
+use groundhog_core::outcome::measurements::Bottleneck;
+use groundhog_core::outcome::measurements::Resource;
 use groundhog_reports::Totals;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;

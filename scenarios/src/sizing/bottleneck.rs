@@ -10,7 +10,7 @@ use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::{Check, can_bind};
 use crate::runner::bottleneck::LANE_WINDOW;
 use crate::sizing::search::Phase;
-use groundhog_core::plan::resource::Resource;
+use groundhog_core::outcome::measurements::Resource;
 use groundhog_core::words::count;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::protection::Usage;

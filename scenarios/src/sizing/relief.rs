@@ -9,8 +9,8 @@ use crate::requirements::requirement::Check;
 use crate::runner::bottleneck::{self, LANE_WINDOW};
 use crate::sizing::search::{Boundary, Finding};
 use groundhog_core::metrics::capacity::UTILISATION;
-use groundhog_core::metrics::measurements::Bottleneck;
-use groundhog_core::plan::resource::Resource;
+use groundhog_core::outcome::measurements::Bottleneck;
+use groundhog_core::outcome::measurements::Resource;
 use groundhog_sim::plan::Plan;
 
 /// At this utilisation, a message waits for a resource about as long as it then uses it.

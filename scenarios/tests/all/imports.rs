@@ -170,7 +170,7 @@ fn shortest_cycle(graph: &Graph) -> Option<Vec<&str>> {
 #[test]
 fn no_crate_has_an_import_cycle() {
     let mut cycles = Vec::new();
-    for name in ["engine", "sim/core", "sim/programs", "sim/exec", "reports", "scenarios"] {
+    for name in ["engine", "sim/core", "sim/exec", "reports", "scenarios"] {
         if let Some(cycle) = shortest_cycle(&crate_graph(name)) {
             cycles.push(format!("{name}: {}", cycle.join(", ")));
         }

@@ -13,8 +13,8 @@ use groundhog_core::figures::Figure;
 use groundhog_core::invariants::View;
 use groundhog_core::invariants::findings::Findings;
 use groundhog_core::ledger::mask::EventMask;
-use groundhog_core::metrics::Measurements;
 use groundhog_core::outcome::Violation;
+use groundhog_core::outcome::measurements::Measurements;
 use groundhog_core::units::{NodeId, SimTime};
 use std::ops::Deref;
 

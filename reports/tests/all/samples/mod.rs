@@ -3,7 +3,7 @@
 //! The values are arbitrary but fixed for each seed. Together they fill every part of a report.
 
 use groundhog_core::latency::Latency;
-use groundhog_core::metrics::measurements::RunPeriods;
+use groundhog_core::outcome::measurements::RunPeriods;
 use groundhog_core::plan::fault::{Death, Fault, FaultKind, Phase, When};
 use groundhog_core::plan::hardware::{ClockPlan, Costs, DiskLatency, LinkPlan, NodePlan, Profile};
 use groundhog_engine::streams::key::Class;

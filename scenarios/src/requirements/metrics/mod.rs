@@ -6,12 +6,12 @@
 mod flatten;
 mod percentiles;
 
-use groundhog_core::metrics::by_node::NodeLoads;
 use groundhog_core::metrics::capacity::fault_size::FaultSize;
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::summary::FaultEffect;
 use groundhog_core::metrics::readings::Footprint;
 use groundhog_core::outcome::account::{MessageAccount, Period};
+use groundhog_core::outcome::measurements::NodeLoads;
 use groundhog_core::protection::limit::LimitRefusal;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::metrics::FOOTPRINT;

@@ -8,7 +8,7 @@ use crate::sizing::confirmation::has_flat_traffic;
 use crate::sizing::experiment::assignments;
 use crate::sizing::search::Boundary;
 use crate::sizing::trials::Trial;
-use groundhog_core::metrics::by_node::ClassLoad;
+use groundhog_core::outcome::measurements::ClassLoad;
 use groundhog_core::plan::keys::TRAFFIC;
 
 impl Analysis<'_> {

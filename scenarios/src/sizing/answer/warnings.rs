@@ -8,7 +8,7 @@ use crate::sizing::objections::fault_name;
 use crate::sizing::relief::busy_resources;
 use crate::sizing::search::{Boundary, Finding, Phase};
 use crate::sizing::trials::Trial;
-use groundhog_core::plan::resource::Resource;
+use groundhog_core::outcome::measurements::Resource;
 use groundhog_reports::format::measurement;
 use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_sim::plan::Adjustment;

@@ -11,7 +11,7 @@ use super::{Deviation, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::cases;
 use crate::figures::Figure;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
-use crate::metrics::Measurements;
+use crate::outcome::measurements::Measurements;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::Plan;
 

@@ -8,22 +8,17 @@
 //! from the first message to the last.
 
 mod backlog;
-#[doc(hidden)]
-pub mod by_node;
+mod by_node;
 #[doc(hidden)]
 pub mod capacity;
 #[doc(hidden)]
 pub mod effects;
-#[doc(hidden)]
-pub mod estimate;
 #[doc(hidden)]
 pub mod gauge;
 #[doc(hidden)]
 pub mod journey;
 #[doc(hidden)]
 pub mod leases;
-#[doc(hidden)]
-pub mod measurements;
 mod messages;
 mod meter;
 mod percentiles;
@@ -49,12 +44,12 @@ pub use crate::ledger::spans::Attack;
 pub use crate::ledger::spans::Site;
 pub(crate) use crate::ledger::totals::DISK_OPERATIONS;
 pub(crate) use crate::outcome::account::FailureKind;
+use crate::outcome::measurements::{Estimate, Measurements, StageTimes};
 pub(crate) use capacity::RECOVERY;
 pub(crate) use capacity::Tolerance;
 pub(crate) use capacity::{CapacityMeter, LossLimit};
-pub(crate) use effects::{Delays, EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal};
+pub(crate) use effects::{EFFECT_PREFIX, FaultEffect, LOCKOUT, OTHER_CAUSES, Removal};
 pub(crate) use effects::{UnseenRecovery, adopt_recoveries, outages, plan_without};
-pub(crate) use estimate::{Estimate, TimeRange};
 pub use gauge::Gauge;
 #[doc(hidden)]
 pub use journey::Failure;
@@ -62,9 +57,6 @@ pub use journey::Failure;
 pub use journey::Keeper;
 #[doc(hidden)]
 pub use journey::WITHHELD;
-pub(crate) use measurements::Bottleneck;
-#[doc(hidden)]
-pub use measurements::Measurements;
 pub(crate) use messages::Settled;
 pub(crate) use meter::{DISK_SPACE, Meter};
 #[doc(hidden)]
@@ -75,7 +67,6 @@ pub(crate) use slices::MAX_SLICES;
 pub(crate) use stages::busy::BusyTimes;
 #[doc(hidden)]
 pub use stages::progress::Move;
-pub(crate) use stages::{Stage, StageTimes, TimeSpent};
 
 use crate::figures::{ByName, Cell, Figure, LimitUse, Shape};
 use crate::ledger::causes::{Causes, Trail};

@@ -3,13 +3,15 @@
 #[doc(hidden)]
 pub mod account;
 #[doc(hidden)]
+pub mod measurements;
+#[doc(hidden)]
 pub mod values;
 
 use crate::figures::{ByName, Figure};
-use crate::metrics::measurements::{Measurements, RunPeriods};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use crate::words::count;
 use account::MessageAccount;
+use measurements::{Measurements, RunPeriods};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

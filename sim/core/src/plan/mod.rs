@@ -37,8 +37,7 @@ pub mod notation;
 mod outline;
 mod parse;
 pub(crate) mod processor_model;
-#[doc(hidden)]
-pub mod resource;
+mod resource;
 #[doc(hidden)]
 pub mod scenario;
 #[doc(hidden)]
@@ -108,8 +107,6 @@ pub(crate) use hardware::NodeRole;
 pub use hardware::Profile;
 #[doc(hidden)]
 pub use notation::Notation;
-#[doc(hidden)]
-pub use resource::Resource;
 pub use scenario::Kind;
 pub use scenario::{Key, Scenario, Section};
 

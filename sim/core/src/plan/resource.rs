@@ -1,35 +1,9 @@
 //! Gives a plan more of one resource, to find out by experiment what limits it.
 
 use super::{FaultKind, LinkFault, Plan};
+use crate::outcome::measurements::Resource;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
-
-/// Something that can limit the throughput.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Resource {
-    Processor,
-    Disk,
-    /// Its bandwidth.
-    Link,
-    /// The limit of streams on the transfers in flight in one lane. It refuses nothing, so messages wait at it.
-    LaneWindow,
-    /// The speed at which frames travel. It limits the throughput of a full lane.
-    Latency,
-}
-
-impl Resource {
-    pub const ALL: [Self; 5] = [Self::Processor, Self::Disk, Self::Link, Self::LaneWindow, Self::Latency];
-
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Processor => "processor",
-            Self::Disk => "disk",
-            Self::Link => "link",
-            Self::LaneWindow => "lane window",
-            Self::Latency => "latency",
-        }
-    }
-}
 
 /// Halves every field of a model whose name ends in `suffix`.
 fn halve<T: Serialize + DeserializeOwned>(model: &mut T, suffix: &str) {

@@ -199,7 +199,7 @@ pub trait Protection: Send + Sync + 'static {
     }
 
     /// Doubles a resource in those parts of a plan that only the protection can read.
-    fn double(&self, _resource: crate::plan::Resource, _plan: &mut Plan) {}
+    fn double(&self, _resource: crate::outcome::measurements::Resource, _plan: &mut Plan) {}
 
     /// Describes a protection-specific fault, whose own fields are `fields`.
     fn describe_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {

@@ -23,8 +23,8 @@ use crate::subject::Subject;
 use groundhog_core::cases::CaseCounts;
 use groundhog_core::invariants::checker::{Checker, CheckerCounts};
 use groundhog_core::ledger::mask::EventMask;
-use groundhog_core::metrics::Measurements;
 use groundhog_core::outcome::Violation;
+use groundhog_core::outcome::measurements::Measurements;
 use groundhog_core::units::NodeId;
 
 /// The invariants of durable windows. They skip messages decided by a connection's in-memory window, which

@@ -72,7 +72,7 @@ pub fn of_lane_queues(auditor: Auditor) {
     let mut outbound = CheckedOutbound::new(config, /* window */ 1, auditor);
     for class in Class::ALL {
         for frames in [2, 2, 1, 1] {
-            outbound.push(class, smallvec::smallvec![(); frames]);
+            outbound.push(class, std::iter::repeat_n((), frames).collect());
         }
         outbound.next_frame();
         outbound.push(class, SmallVec::from([()]));

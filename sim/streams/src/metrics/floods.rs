@@ -10,7 +10,7 @@ use super::Figures;
 use crate::invariants::prelude::*;
 use crate::model::reference_slots::RefusedNew;
 use groundhog_core::figures::{Cell, Figure, LimitUse, Shape, add_row};
-use groundhog_core::metrics::Measurements;
+use groundhog_core::outcome::measurements::Measurements;
 
 const COLUMNS: &[&str] = &[
     "streams opened",

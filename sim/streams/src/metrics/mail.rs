@@ -7,7 +7,7 @@ use super::missed_stalls::MissedStalls;
 use super::*;
 use crate::invariants::stall_ends::CUSTODY_FULL;
 use groundhog_core::figures::Span;
-use groundhog_core::metrics::Measurements;
+use groundhog_core::outcome::measurements::Measurements;
 use groundhog_core::sorted::SharedSort;
 use groundhog_core::words::counted;
 

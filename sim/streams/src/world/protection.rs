@@ -16,10 +16,11 @@ use crate::{Config, Own, OwnFault, Plan as StreamsPlan, Streams, VOCABULARY, cov
 use futures_util::future::BoxFuture;
 use groundhog_core::invariants::InvariantSelection;
 use groundhog_core::metrics::Instrument;
+use groundhog_core::outcome::measurements::Resource;
 use groundhog_core::plan::cycles::{Cycle, Load};
 use groundhog_core::plan::script::EntryKind;
 use groundhog_core::plan::{
-    Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Resource, Scenario,
+    Draft, Entry, Fault, FaultDescription, LinkPlan, Plan as GeneralPlan, PlanError, Scenario,
 };
 use groundhog_core::protection::{Limit, Protection, Setup, Vocabulary};
 use groundhog_core::words::time;

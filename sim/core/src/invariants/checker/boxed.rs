@@ -5,8 +5,8 @@ use crate::invariants::findings::Findings;
 use crate::invariants::{Invariant, View};
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
-use crate::metrics::Measurements;
 use crate::outcome::Violation;
+use crate::outcome::measurements::Measurements;
 use crate::units::{NodeId, SimTime};
 use std::any::Any;
 

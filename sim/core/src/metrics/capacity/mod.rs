@@ -17,7 +17,6 @@ mod utilisation;
 pub use fault_size::FaultSize;
 pub(crate) use tolerance::LossLimit;
 pub use tolerance::Tolerance;
-pub(super) use troughs::keeps_rising;
 
 use super::Meter;
 use super::slices::Slices;

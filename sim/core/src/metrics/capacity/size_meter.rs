@@ -1,10 +1,10 @@
 //! Measures the faults and bursts of the measured time from the events of a run.
 
 use super::exposure::{self, BURST, FLOOD, REPLAY};
-use super::fault_size::{FaultSizes, Quantity};
 use crate::ledger::event::Event;
 use crate::ledger::spans::{CommonFault, FaultSpans};
 use crate::outcome::FaultSpan;
+use crate::outcome::measurements::{FaultSizes, Quantity};
 use crate::plan::{Action, ClockFault, CommonFields, DiskFault, FaultKind, LinkFault, Plan};
 use crate::sorted::SortedMap;
 use crate::units::{ActionId, FaultId, FrameNumber, NodeId, REPLAYED, SimTime};

@@ -3,6 +3,7 @@
 //! The backlog is the number of offered messages that are not yet delivered, refused or lost. Bursts raise
 //! its peaks, but only overload keeps raising its troughs.
 
+use crate::outcome::measurements::Measurements;
 use crate::units::SimTime;
 use std::ops::Range;
 
@@ -16,11 +17,19 @@ const MIN_BACKLOG_RISE_SHARE: f64 = 0.05;
 
 /// Whether the lowest backlog rose by more than its noise in each quarter. The first quarter is left out,
 /// because the backlog of a healthy system also builds up at first.
-pub(crate) fn keeps_rising(lowest_by_quarter: [f64; 4]) -> bool {
+fn keeps_rising(lowest_by_quarter: [f64; 4]) -> bool {
     let troughs = &lowest_by_quarter[1..];
     // A random queue length fluctuates by about its square root.
     let noise = MIN_BACKLOG_RISE.max(troughs[0] * MIN_BACKLOG_RISE_SHARE).max(troughs[0].sqrt());
     troughs.array_windows().all(|[earlier, later]| later - earlier >= noise)
+}
+
+impl Measurements {
+    /// Whether the backlog of a number of seeds kept growing throughout the measurement window.
+    pub fn is_overloaded(&self, seeds: u64) -> bool {
+        let troughs = self.backlog_troughs.unwrap_or_default().map(|sum| sum as f64 / seeds.max(1) as f64);
+        self.ended_early_after_us.is_none() && keeps_rising(troughs)
+    }
 }
 
 pub(super) struct Troughs {

@@ -2,29 +2,13 @@
 
 use crate::ledger::causes::LATE_FACTOR;
 use crate::metrics::MessageLog;
+use crate::outcome::measurements::Delays;
 use crate::units::MessageId;
 
 pub(super) struct Latencies {
     /// Of the delivered messages, in the order of their ids.
     by_message: Vec<(MessageId, u64)>,
     usual_ns: u64,
-}
-
-/// The messages that are slower in one run than in another.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Delays {
-    /// Their number.
-    pub messages: u64,
-    /// The largest difference of one of them.
-    pub longest_ns: u64,
-}
-
-impl Delays {
-    pub(super) fn add(&mut self, other: Self) {
-        self.messages += other.messages;
-        self.longest_ns = self.longest_ns.max(other.longest_ns);
-    }
 }
 
 impl Latencies {

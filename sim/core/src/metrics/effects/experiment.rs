@@ -3,15 +3,15 @@
 //! Tracing blames one fault for each cost, so it misses a fault that acts through another. The experiment replaces a
 //! traced count only if the two differ by more than the *noise*: the range of a result over several task orders.
 
-use super::delays::{Delays, Latencies};
+use super::delays::Latencies;
 use super::recoveries::LOCKOUT;
 use super::summary::FaultEffect;
 use super::without::plan_without;
-use crate::figures::add_counts;
-use crate::metrics::measurements::add_each;
 use crate::metrics::stored::effect_name;
-use crate::metrics::{CUSTODY_STALL, Estimate, MessageLog, TimeRange};
+use crate::metrics::{CUSTODY_STALL, MessageLog};
 use crate::outcome::Outcome;
+use crate::outcome::measurements::{Delays, RemovalTotal};
+use crate::outcome::measurements::{Estimate, TimeRange};
 use crate::plan::{Dice, Plan};
 use std::collections::BTreeMap;
 
@@ -71,22 +71,6 @@ impl Removal {
     }
 }
 
-/// The [`Removal`]s of one kind of fault in one or more runs.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RemovalTotal {
-    /// The falls and the rises of each of [`Removal::COUNTS`].
-    pub fewer: [u64; Removal::COUNTS.len()],
-    pub more: [u64; Removal::COUNTS.len()],
-    pub sooner_ns: u64,
-    pub lower_bound_runs: u64,
-    pub skipped_runs: u64,
-    pub failed_runs: u64,
-    pub faster: Delays,
-    pub slower: Delays,
-    /// For each other kind, or the [`LOCKOUT`], the runs in which its recovery was the one that ended sooner.
-    pub shortened: BTreeMap<&'static str, u64>,
-}
-
 impl From<Removal> for RemovalTotal {
     fn from(removal: Removal) -> Self {
         Self {
@@ -104,18 +88,6 @@ impl From<Removal> for RemovalTotal {
 }
 
 impl RemovalTotal {
-    pub fn add(&mut self, other: &Self) {
-        add_each(&mut self.fewer, &other.fewer);
-        add_each(&mut self.more, &other.more);
-        self.sooner_ns = self.sooner_ns.max(other.sooner_ns);
-        self.lower_bound_runs += other.lower_bound_runs;
-        self.skipped_runs += other.skipped_runs;
-        self.failed_runs += other.failed_runs;
-        self.faster.add(other.faster);
-        self.slower.add(other.slower);
-        add_counts(&mut self.shortened, &other.shortened);
-    }
-
     pub fn removal(&self) -> Removal {
         Removal {
             fewer: std::array::from_fn(|index| {

@@ -14,7 +14,6 @@ pub mod summary;
 pub mod unmet_entries;
 mod without;
 
-pub use delays::Delays;
 pub use experiment::Removal;
 pub use recoveries::LOCKOUT;
 pub(crate) use recoveries::{UnseenRecovery, adopt_recoveries};

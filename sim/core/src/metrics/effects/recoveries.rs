@@ -4,8 +4,8 @@ use super::outages::{Outage, Outages};
 use super::summary::FaultEffect;
 use crate::ledger::causes::Causes;
 use crate::metrics::stored::{effect_name, lockout_figure, recovery_name};
-use crate::metrics::{Estimate, TimeRange};
 use crate::outcome::Outcome;
+use crate::outcome::measurements::{Estimate, TimeRange};
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 

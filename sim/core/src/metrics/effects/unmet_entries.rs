@@ -3,14 +3,12 @@
 use crate::ledger::causes::Causes;
 use crate::ledger::spans::{CommonFault, Period, PeriodId, Site, counted_kind};
 use crate::outcome::Outcome;
+use crate::outcome::measurements::FramesByChannel;
 use crate::plan::script::SECTION;
 use crate::plan::{Adjustment, LinkFault, Plan};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId};
 use std::collections::BTreeMap;
-
-/// The frames of messages that each channel of a link has carried while a fault stalled one of them.
-pub(crate) type FramesByChannel = [u64; 4];
 
 #[derive(Default)]
 pub(crate) struct StalledLinks(SortedMap<PeriodId, FramesByChannel>);

@@ -1,8 +1,8 @@
 //! Sums the stages of delivered messages by their latency, so that the typical and the slowest can be selected at the
 //! end of a run without a record of each.
 
-use super::{GroupTotal, Stage, StageTimes, StageTotals, TimeSpent};
 use crate::figures::ByName;
+use crate::outcome::measurements::{GroupTotal, Stage, StageTimes, StageTotals, TimeSpent};
 use std::collections::BTreeMap;
 use std::ops::Range;
 

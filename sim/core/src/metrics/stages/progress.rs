@@ -1,8 +1,8 @@
 //! Follows one copy of a message from place to place: the oldest that has not failed, and of that its last chunk.
 
 use super::busy::{BusyTimes, Ends};
-use super::{Stage, StageTimes};
 use crate::ledger::causes::Trail;
+use crate::outcome::measurements::{Stage, StageTimes};
 use crate::units::{FrameNumber, NodeId, SimTime};
 
 /// Something that happens to any copy of a message.

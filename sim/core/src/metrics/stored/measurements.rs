@@ -2,13 +2,15 @@
 
 use super::effects::{metric_id, read_row};
 use crate::figures::{ByName, Cell, Figure, Shape};
-use crate::metrics::by_node::{ClassLoad, End, NodeLoads};
-use crate::metrics::capacity::fault_size::{FaultSizes, Largest, QUANTITIES};
-use crate::metrics::effects::experiment::RemovalTotal;
-use crate::metrics::estimate::RangeTotal;
-use crate::metrics::stages::{GroupTotal, StageTotals};
-use crate::metrics::{Bottleneck, Delays, Measurements, Removal, Stage, TimeSpent};
-use crate::plan::Resource;
+use crate::metrics::Removal;
+use crate::metrics::capacity::fault_size::QUANTITIES;
+use crate::outcome::measurements::RangeTotal;
+use crate::outcome::measurements::RemovalTotal;
+use crate::outcome::measurements::Resource;
+use crate::outcome::measurements::{Bottleneck, Delays, Measurements, Stage, TimeSpent};
+use crate::outcome::measurements::{ClassLoad, End, NodeLoads};
+use crate::outcome::measurements::{FaultSizes, Largest};
+use crate::outcome::measurements::{GroupTotal, StageTotals};
 use crate::units::NodeId;
 use serde::{Serialize, Serializer};
 use std::array::from_fn;

@@ -3,7 +3,7 @@
 use super::ladder::{self, HOUR_US, MINUTE_US, SECOND_US};
 use super::{Full, Limit, Refusals, RequiredMemory, Survey};
 use crate::figures::{Cell, Figure, Shape};
-use crate::metrics::Measurements;
+use crate::outcome::measurements::Measurements;
 use crate::plan::keys::program::{ATTACKS, GUARANTEE, MAX_LONG_RUN_MESSAGES};
 use crate::program::guarantee::{NewPackets, Restarts};
 use crate::words::{count, counted, round_time, time};

@@ -80,7 +80,7 @@ impl Processor {
     /// If `cores` is 0.
     pub fn new(cores: u8) -> Self {
         assert!(cores > 0, "a node has at least one core");
-        let busy_until = smallvec::smallvec![SimTime(0); usize::from(cores)];
+        let busy_until = std::iter::repeat_n(SimTime(0), usize::from(cores)).collect();
         Self { busy_until, slowdowns: SmallVec::new(), slowed_work: Vec::new() }
     }
 
@@ -156,7 +156,8 @@ impl Processor {
     pub(crate) fn heal_all(&mut self, now: SimTime) -> Vec<(SimTime, SlotKey)> {
         self.slowdowns.clear();
         // When each core finishes the work that has been rescheduled so far, if it has any.
-        let mut free_at: SmallVec<Option<SimTime>, 8> = smallvec::smallvec![None; self.busy_until.len()];
+        let mut free_at: SmallVec<Option<SimTime>, 8> =
+            std::iter::repeat_n(None, self.busy_until.len()).collect();
         let mut earlier_completions = Vec::new();
         for work in std::mem::take(&mut self.slowed_work).into_iter().filter(|work| work.ends_at > now) {
             // The first slowed work on a core may be queued behind work that was never slowed.

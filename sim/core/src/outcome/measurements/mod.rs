@@ -1,28 +1,40 @@
 //! What the simulator measures for Groundhog's own reports, requirements and sizing, beside the documented figures.
 //!
-//! [`Measurements`] belong to one run, or to several seeds together. Only [`stored`](super::stored) knows how a file
+//! [`Measurements`] belong to one run, or to several seeds together. Only `metrics::stored` knows how a file
 //! holds them.
 
-use super::by_node::NodeLoads;
-use super::capacity::fault_size::FaultSizes;
-use super::capacity::keeps_rising;
-use super::effects::experiment::RemovalTotal;
-use super::effects::unmet_entries::FramesByChannel;
-use super::estimate::RangeTotal;
-use super::stages::StageTotals;
-use super::{Estimate, TimeRange, TimeSpent};
+mod bottleneck;
+mod estimate;
+mod fault_sizes;
+mod node_loads;
+mod removal;
+mod stages;
+
+pub use bottleneck::{Bottleneck, Resource};
+pub(crate) use estimate::RangeTotal;
+pub use estimate::{Estimate, TimeRange};
+pub use fault_sizes::FaultSizes;
+pub(crate) use fault_sizes::{Largest, Quantity};
+pub use node_loads::{ClassLoad, End, NodeLoads};
+pub use removal::Delays;
+pub(crate) use removal::RemovalTotal;
+pub(crate) use stages::{GroupTotal, StageTotals};
+pub use stages::{Stage, StageTimes, TimeSpent};
+
 use crate::figures::{Span, add_counts};
-use crate::plan::Resource;
 use crate::units::NodeId;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 type CountsByName = BTreeMap<&'static str, u64>;
 
+/// The frames of messages that each channel of a link has carried while a fault stalled one of them.
+pub(crate) type FramesByChannel = [u64; 4];
+
 /// A field that the runs did not measure has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Measurements {
-    /// The runs that exceeded their [`Tolerance`](super::Tolerance).
+    /// The runs that exceeded their tolerance for losses.
     pub(crate) runs_ended_early: u64,
     /// How long the traffic of those runs had lasted, in all.
     pub ended_early_after_us: Option<u64>,
@@ -114,40 +126,10 @@ impl Measurements {
     pub fn time_spent(&self) -> BTreeMap<&'static str, TimeSpent> {
         self.stages.iter().filter_map(|(class, stages)| Some((*class, stages.means()?))).collect()
     }
-
-    /// Whether the backlog of a number of seeds kept growing throughout the measurement window.
-    pub fn is_overloaded(&self, seeds: u64) -> bool {
-        let troughs = self.backlog_troughs.unwrap_or_default().map(|sum| sum as f64 / seeds.max(1) as f64);
-        self.ended_early_after_us.is_none() && keeps_rising(troughs)
-    }
 }
 
-pub(super) fn add_each<const N: usize>(sums: &mut [u64; N], others: &[u64; N]) {
+fn add_each<const N: usize>(sums: &mut [u64; N], others: &[u64; N]) {
     sums.iter_mut().zip(others).for_each(|(sum, other)| *sum += other);
-}
-
-/// The result of repeating a run with more of each resource in turn.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bottleneck {
-    /// The one that helps most, if any helps.
-    pub resource: Option<Resource>,
-    /// The deliveries inside the measurement window of each repeat.
-    pub completed: Vec<(Resource, u64)>,
-    /// The lane window of its repeat. It has a maximum, so it may be less than twice the original.
-    pub lane_window: Option<u64>,
-}
-
-impl Bottleneck {
-    /// What the repeat for a resource has changed.
-    pub fn change(&self, resource: Resource) -> String {
-        match (resource, self.lane_window) {
-            (Resource::Processor | Resource::Disk, _) => format!("twice the {}'s speed", resource.name()),
-            (Resource::Link, _) => "twice the bandwidth".to_owned(),
-            (Resource::LaneWindow, Some(window)) => format!("a lane window of {window}"),
-            (Resource::LaneWindow, None) => "a larger lane window".to_owned(),
-            (Resource::Latency, _) => "half the links' latency".to_owned(),
-        }
-    }
 }
 
 /// When things happened in one run, for its charts.
