@@ -40,7 +40,7 @@
 //! | Produce JSON | [`summary()`] |
 //! | Write all report files | [`write()`], with a [`RunFolder`] to archive earlier results |
 //! | Export events for Perfetto | [`Trace`] |
-//! | Compare two versions | [`measured`] and [`compare()`] |
+//! | Compare two versions | [`measured()`] and [`compare()`] |
 //!
 //! Equal outcomes produce identical bytes, apart from the elapsed real time in [`Report::real`]. Each file
 //! is written atomically.

@@ -5,7 +5,7 @@
 
 pub mod align;
 mod brief;
-pub mod measured;
+mod measured;
 mod metric_key;
 mod noise;
 mod outdated;

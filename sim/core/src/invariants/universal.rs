@@ -9,6 +9,7 @@ use crate::units::SimTime;
 
 /// Wraps [`NoPanic`] or [`NoThread`] to count its cases. Each boot is one case.
 #[derive(Default)]
+#[doc(hidden)]
 pub struct PerBoot<I> {
     invariant: I,
     boots: u64,
@@ -37,6 +38,7 @@ impl<I: Invariant> Invariant for PerBoot<I> {
 
 /// Checks that no task of a node panics.
 #[derive(Default)]
+#[doc(hidden)]
 pub struct NoPanic;
 
 impl NoPanic {
@@ -63,6 +65,7 @@ impl Invariant for NoPanic {
 
 /// Checks that no task of a node starts a thread.
 #[derive(Default)]
+#[doc(hidden)]
 pub struct NoThread;
 
 impl NoThread {

@@ -17,10 +17,12 @@ use crate::units::SimTime;
 use std::sync::{Mutex, PoisonError};
 
 /// The reason of a message that its sender has declined to send.
+#[doc(hidden)]
 pub const WITHHELD: &str = "withheld";
 
 /// Why a copy of a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Failure {
     pub kind: FailureKind,
     pub reason: &'static str,
@@ -83,6 +85,7 @@ impl Setback {
 
 /// Who has a mail that the application has not taken yet.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Keeper {
     /// Only its receiver can still refuse it.
     Carriers,

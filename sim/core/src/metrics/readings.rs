@@ -18,6 +18,7 @@ type Rows = BTreeMap<u64, Vec<Cell>>;
 /// The documented figures of some results. It dereferences to their [`Measurements`].
 #[derive(Clone, Default)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Readings<'a> {
     pub(super) measurements: Cow<'a, Measurements>,
     /// `None` if the protection has no [`Instrument`](super::Instrument).

@@ -12,6 +12,7 @@ use groundhog_engine::host::observe::Step;
 /// - a label, `{kind}{detail}, {whom}`, such as `slow processor x4, node 3`;
 /// - a sentence, `{what} TIME{more}`, such as `power failure at node 0 at 2 ms, down 50 ms`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct FaultDescription {
     /// The id under which it is counted, such as `power-failure`.
     pub kind: &'static str,

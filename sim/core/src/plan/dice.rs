@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 
 /// A stream of random integers.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Dice {
     rng: ChaCha8Rng,
     /// The time and target that were chosen in advance for the one fault or burst that this stream generates.

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 /// One fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Fault {
     /// Its id, which stays the same when the shrinker removes other faults.
     pub id: FaultId,
@@ -51,6 +52,7 @@ impl Fault {
     deny_unknown_fields,
     expecting = "`at` must be {time_us}, {node, life, operation, phase}, {node, life, step, table, count} or {node, life, poll}"
 )]
+#[doc(hidden)]
 pub enum When {
     /// At a true simulated time.
     Time {
@@ -120,6 +122,7 @@ impl When {
 /// The point within a disk operation at which a crash happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum Phase {
     /// The operation has no effect.
     Before,
@@ -132,6 +135,7 @@ pub enum Phase {
 /// The kind of crash that ends an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum Death {
     /// The process crashes. The kernel, its page cache and the wall clock are unaffected.
     Process,
@@ -150,6 +154,7 @@ pub enum Death {
 ///    file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct Survivors {
     /// The number of choices that are specified. Any further change is lost.
     pub of: u32,
@@ -162,6 +167,7 @@ pub struct Survivors {
 /// What a fault does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields, remote = "Self")]
+#[doc(hidden)]
 pub enum FaultKind {
     /// Crashes the node, which boots again after `down_us`.
     Crash {

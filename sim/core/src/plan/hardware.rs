@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 /// One node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct NodePlan {
     /// Its id, equal to its index.
     pub id: NodeId,
@@ -34,6 +35,7 @@ pub enum NodeRole {
 /// A node's clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct ClockPlan {
     /// Wall clock minus true time when the run begins.
     pub offset_ms: i64,
@@ -49,6 +51,7 @@ pub struct ClockPlan {
 /// The machines of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct Profile {
     /// Which unflushed changes can survive a power failure.
     pub disk: DiskProfile,
@@ -78,6 +81,7 @@ pub enum DiskProfile {
 /// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct DiskLatency {
     /// Create, open, rename, remove, list, length, create directory, lock.
     pub metadata_ns: u64,
@@ -94,6 +98,7 @@ pub struct DiskLatency {
 /// Processor costs in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct Costs {
     /// One signature made.
     pub signature_ns: u64,
@@ -111,6 +116,7 @@ pub struct Costs {
 /// node to itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct LinkPlan {
     /// One end, the lower id.
     pub a: NodeId,

@@ -3,6 +3,7 @@
 /// How a key's value is written. Its range, its default and a [`Draw`](super::Draw) always hold integers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Notation {
     /// The integer itself.
     Integer,

@@ -16,6 +16,7 @@ pub(crate) type Detectors = (&'static str, Option<&'static str>);
 /// interval. Any field ending in `_us` holds microseconds. In the configuration, `clock_tolerance_ms` is the
 /// maximum clock skew.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Vocabulary {
     /// All scenario sections, including the common ones.
     pub sections: Vec<Section>,

@@ -19,7 +19,7 @@
 //! - *Same history.* Both runs have identical events up to the first crash point, so the node has sent,
 //!   accepted and promised the same things.
 //! - *Same output during recovery.* The externally visible events of a boot are hashed into
-//!   [`Point::given_out`], and a run is skipped only if these hashes are equal.
+//!   `Point::given_out`, and a run is skipped only if these hashes are equal.
 //! - *Same state.* Disks with the same [`State`](crate::world::disk::State) read the same and have the same
 //!   crash states after any operations, apart from files that a boot deletes without reading them, such as
 //!   temporary files. The last crashes are also of the same kind, which matters to the clocks.

@@ -115,6 +115,7 @@ impl Event<'_> {
 }
 
 /// Formats an optional message id as the suffix of a timeline line.
+#[doc(hidden)]
 pub struct MessageSuffix(pub Option<MessageId>);
 
 impl fmt::Display for MessageSuffix {
@@ -124,6 +125,7 @@ impl fmt::Display for MessageSuffix {
 }
 
 /// Formats a copy number as the suffix of a timeline line. The original has no suffix.
+#[doc(hidden)]
 pub struct Copy(pub u32);
 
 impl fmt::Display for Copy {

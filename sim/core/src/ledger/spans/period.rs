@@ -12,6 +12,7 @@ const CRASH_OF_CUSTODY_STALL: &str = "crash-for-custody-stall";
 
 /// A place at which a fault can affect traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
 pub enum Site {
     Node(NodeId),
     /// The lower node comes first.
@@ -48,6 +49,7 @@ pub enum Lifetime {
 
 /// A kind of attack, or of another disruption that a plan has as an action instead of a fault.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub struct Attack {
     pub kind: &'static str,
     pub lifetime: Lifetime,

@@ -7,6 +7,7 @@ use crate::units::{FrameNumber, NodeId, SimTime};
 
 /// Something that happens to any copy of a message.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub enum Move {
     Queued {
         ends: Ends,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// A kind of disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "each is the request of the same name")]
+#[doc(hidden)]
 pub enum DiskOperation {
     Create,
     Open,
@@ -72,6 +72,7 @@ impl From<&DiskRequest> for DiskOperation {
 /// How a disk misbehaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[doc(hidden)]
 pub enum DiskFault {
     /// Any operation but a flush fails with an input/output error and has no effect.
     Error,

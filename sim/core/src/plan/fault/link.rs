@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 /// How a link misbehaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[doc(hidden)]
 pub enum LinkFault {
     /// Nothing passes.
     Partition,

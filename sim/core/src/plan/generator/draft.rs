@@ -34,6 +34,7 @@ const COUNT_STREAM_INDEX: u64 = u64::MAX;
 
 /// A plan under construction, with the state that its generators share.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Draft {
     /// The scenario to sample.
     pub scenario: Scenario,
@@ -111,6 +112,7 @@ pub struct Hub {
 
 /// The period of a fault.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Span {
     /// Its start.
     pub from_us: u64,

@@ -15,6 +15,7 @@ use crate::program::prelude::*;
 use crate::program::service_events::{Fact, Finding};
 use std::any::Any;
 
+#[doc(hidden)]
 pub const REFUSES_AFTER_DISK_ERROR: Deviation = Deviation {
     id: "refuses-after-disk-error",
     means: "The program refused a new packet although none of its disk calls for that packet had failed. Some correct stores stop after a disk error until they are restarted.",

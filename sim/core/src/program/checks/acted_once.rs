@@ -36,6 +36,7 @@ pub struct ActedOnce {
 }
 
 /// An observation that a program has written to a file, and crashed before that reached the simulated disk.
+#[doc(hidden)]
 pub struct UnsavedWrite;
 
 /// When a packet reached a node. The node can have recorded the message only with later disk operations.

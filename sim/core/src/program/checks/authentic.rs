@@ -5,6 +5,7 @@ use crate::program::attacks::forgeries::{Forgery, ForgeryStage};
 use crate::program::prelude::*;
 
 /// Applies only to a program that declares that it authenticates packets.
+#[doc(hidden)]
 pub struct Authentic;
 
 impl Judge for Authentic {

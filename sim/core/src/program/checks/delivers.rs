@@ -20,6 +20,7 @@ const NS_PER_MS: u64 = 1_000_000;
 const GRACE_MS: u64 = 1_000;
 
 #[derive(Default)]
+#[doc(hidden)]
 pub struct Delivers {
     has_server: bool,
     limit_ms: u64,

@@ -13,6 +13,7 @@ use std::cell::RefCell;
 
 /// An observation that a program is about to refuse a packet.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub struct Refusing {
     pub packet: RecordedPacket,
     /// Whether the verdict has a `reply`.
@@ -20,6 +21,7 @@ pub struct Refusing {
 }
 
 /// The refused retry of a message that was never acted on.
+#[doc(hidden)]
 pub struct LostRetry {
     pub message: MessageId,
     /// The name by which the program knows the message.
@@ -35,6 +37,7 @@ pub struct LostRetry {
 
 /// An observation at the end of a run, which the checker fills with the lost retries, the most suspect first.
 #[derive(Default)]
+#[doc(hidden)]
 pub struct LostRetriesQuery(pub RefCell<Vec<LostRetry>>);
 
 #[derive(Default)]

@@ -2,15 +2,12 @@
 //! several of them need.
 
 mod accepted;
-#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 mod accepted_as_guaranteed;
 mod acted_once;
 mod authentic;
-#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 mod delivers;
 mod explained;
 mod forgery_log;
-#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
 mod lost_retries;
 mod refusal_bound;
 mod server_requests;

@@ -9,6 +9,7 @@ use crate::program::prelude::*;
 use std::any::Any;
 
 /// An observation about the requests of a replica.
+#[doc(hidden)]
 pub enum ServerAccess {
     /// A request for a genuine packet with this message begins.
     Began(MessageId),

@@ -13,7 +13,7 @@
 mod actions;
 pub(super) mod arrivals;
 mod decisions;
-#[expect(missing_docs, reason = "only hidden re-exports make its items public")]
+#[doc(hidden)]
 pub mod drills;
 mod frames;
 pub(crate) mod inboxes;

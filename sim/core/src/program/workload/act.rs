@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 /// performs it. A script cannot have those that wait for an event, because they have no time of their own.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
+#[doc(hidden)]
 pub enum Act {
     /// The node sends messages.
     Send(Burst),
@@ -101,6 +102,7 @@ pub enum Act {
 }
 
 /// For each [`Act::SendAhead`] of a plan, how far the clock of its sender is ahead.
+#[doc(hidden)]
 pub fn clock_leads_ms(plan: &Plan) -> SortedMap<ActionId, u64> {
     if !plan.protection.is_external() {
         return SortedMap::new();
@@ -115,6 +117,7 @@ pub fn clock_leads_ms(plan: &Plan) -> SortedMap<ActionId, u64> {
 /// Identifies a packet to replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct RecordedPacket {
     /// The original sender.
     #[schemars(extend("same_as" = "node"))]
@@ -132,6 +135,7 @@ pub struct RecordedPacket {
 /// How an attacker replays a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum ReplayMode {
     /// Unchanged, to its original receiver.
     #[default]
@@ -145,6 +149,7 @@ pub enum ReplayMode {
 /// A series of messages to a linked node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct Burst {
     /// The receiver.
     pub to: NodeId,

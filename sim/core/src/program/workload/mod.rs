@@ -33,6 +33,7 @@ pub(super) static ENTRY_KINDS: LazyLock<Vec<EntryKind>> = LazyLock::new(|| {
 });
 
 /// Adds an action of `node`. Its id is a placeholder until the plan is complete.
+#[doc(hidden)]
 pub fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &Act) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
     draft.work_limit.check_actions(draft.actions.len());

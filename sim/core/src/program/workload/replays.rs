@@ -9,6 +9,7 @@ use crate::plan::keys::program::LOAD;
 use crate::plan::{Dice, Draft};
 
 /// Whether any seed of the scenario can have replays.
+#[doc(hidden)]
 pub fn has_replays(scenario: &crate::plan::Scenario) -> bool {
     scenario.distribution(&LOAD.replays).bounds() != (0, 0)
 }
