@@ -108,16 +108,40 @@ fn answers_may_come_in_another_order_than_arrivals() {
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 
+fn ledger_with_quota() -> Ledger {
+    let mut plan = Ledger::plan();
+    plan.config.change(|config: &mut serde_json::Value| {
+        config["quota"] = serde_json::json!({
+            "messages_per_s": 1, "message_burst": 1, "bytes_per_s": 1, "byte_burst": 1, "records": 1
+        });
+    });
+    Ledger::checking(Verdict::ID, plan)
+}
+
+#[test]
+fn a_copy_that_the_quota_refused_came_before_the_identical_one_that_was_admitted() {
+    // Sequence 5 arrives between the two copies, and is stale only once sequence 90 is admitted.
+    for (second_answer, between, violations) in [
+        (Answer::Refused("message-rate-exhausted"), VerdictKind::Replay, 0),
+        (Answer::Refused("message-rate-exhausted"), VerdictKind::Stale, 1),
+        (Answer::Verdict(VerdictKind::Replay), VerdictKind::Replay, 1),
+        (Answer::Verdict(VerdictKind::Replay), VerdictKind::Stale, 0),
+    ] {
+        let mut ledger = ledger_with_quota();
+        judged(&mut ledger, 5, VerdictKind::First);
+        ledger.arrived(RECEIVER, &sent(90), RETRANSMITTED);
+        judged(&mut ledger, 5, between);
+        ledger.arrived(RECEIVER, &sent(90), RETRANSMITTED);
+        ledger.answered(RECEIVER, &sent(90), RETRANSMITTED, Answer::Verdict(VerdictKind::Advance));
+        ledger.answered(RECEIVER, &sent(90), RETRANSMITTED, second_answer);
+        assert_eq!(ledger.finish().len(), violations, "{second_answer:?} {between:?}");
+    }
+}
+
 #[test]
 fn a_refusal_by_the_quota_may_be_answered_after_the_verdict_on_an_identical_copy() {
     for is_admitted_between in [true, false] {
-        let mut plan = Ledger::plan();
-        plan.config.change(|config: &mut serde_json::Value| {
-            config["quota"] = serde_json::json!({
-                "messages_per_s": 1, "message_burst": 1, "bytes_per_s": 1, "byte_burst": 1, "records": 1
-            });
-        });
-        let mut ledger = Ledger::checking(Verdict::ID, plan);
+        let mut ledger = ledger_with_quota();
         judged(&mut ledger, 5, VerdictKind::First);
         ledger.arrived(RECEIVER, &sent(6), RETRANSMITTED);
         if is_admitted_between {

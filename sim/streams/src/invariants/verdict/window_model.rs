@@ -142,11 +142,22 @@ impl WindowModel {
                     self.candidates.apply_abandoned(front, error_count != front.error_count);
                 }
                 Answer::Verdict(actual) => {
+                    if actual.admits() && front.is_limited {
+                        // The window comes before the quota, so a copy that follows an admitted one never reaches it.
+                        match self.swap_with_identical_copy(|_, answer| is_over_rate(answer)) {
+                            CopySearch::Swapped => continue,
+                            CopySearch::AwaitsAnswer => return None,
+                            CopySearch::NotFound => {}
+                        }
+                    }
+                    let front = &self.queue[0];
                     self.candidates.retire_spent(front);
                     let is_allowed = self.candidates.allows(front, actual);
                     // If the candidates disagree, even a refusal that fits may belong to a later copy.
                     if !is_allowed || (!actual.admits() && self.candidates.may_admit(front)) {
-                        match self.swap_with_identical_copy(/* must_admit */ is_allowed) {
+                        let fits =
+                            |model: &Self, answer| model.fits_front(answer, /* must_admit */ is_allowed);
+                        match self.swap_with_identical_copy(fits) {
                             // Check the front arrival again, with its new answer.
                             CopySearch::Swapped => continue,
                             CopySearch::AwaitsAnswer => return None,
@@ -178,28 +189,35 @@ impl WindowModel {
     /// cannot distinguish arrivals with the same sequence, digest and passage, and their answers can come in
     /// either order.
     ///
-    /// If a later copy of the front arrival has an answer that fits the window, swaps the two answers. With
-    /// `must_admit`, a refusal does not count.
-    fn swap_with_identical_copy(&mut self, must_admit: bool) -> CopySearch {
+    /// If a later copy of the front arrival has an answer that `fits`, swaps the two answers.
+    fn swap_with_identical_copy(&mut self, fits: impl Fn(&Self, Answer) -> bool) -> CopySearch {
         let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
         for later in 1..self.queue.len() {
             if identity(&self.queue[later]) != identity(&self.queue[0]) {
                 continue;
             }
             let Some(answer) = self.queue[later].answer else { return CopySearch::AwaitsAnswer };
-            let fits = match answer {
-                Answer::Verdict(verdict) => {
-                    (verdict.admits() || !must_admit) && self.candidates.allows(&self.queue[0], verdict)
-                }
-                // A limit refuses whatever the window holds. The verdict is then checked at the later copy.
-                Answer::Refused(_) => !must_admit && self.queue[0].is_limited,
-                Answer::FailedBatch | Answer::Unscheduled => false,
-            };
-            if fits {
+            if fits(self, answer) {
                 self.queue[later].answer = self.queue[0].answer.replace(answer);
                 return CopySearch::Swapped;
             }
         }
         CopySearch::NotFound
     }
+
+    /// Whether the front arrival can have this answer. With `must_admit`, a refusal does not count.
+    fn fits_front(&self, answer: Answer, must_admit: bool) -> bool {
+        match answer {
+            Answer::Verdict(verdict) => {
+                (verdict.admits() || !must_admit) && self.candidates.allows(&self.queue[0], verdict)
+            }
+            // A limit refuses whatever the window holds. The verdict is then checked at the later copy.
+            Answer::Refused(_) => !must_admit && self.queue[0].is_limited,
+            Answer::FailedBatch | Answer::Unscheduled => false,
+        }
+    }
+}
+
+fn is_over_rate(answer: Answer) -> bool {
+    matches!(answer, Answer::Refused("message-rate-exhausted" | "byte-rate-exhausted"))
 }
