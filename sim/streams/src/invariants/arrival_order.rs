@@ -40,10 +40,23 @@ pub struct ArrivalOrder {
     in_flight: FxHashMap<FrameNumber, (StreamEndpoints, MessageCopy)>,
     /// The frames that are delivered but have not reached admission.
     delivered: FxHashMap<MessageCopy, VecDeque<DeliveredFrame>>,
+    /// The numbers of the copies of each message that were delivered anywhere.
+    copies: FxHashMap<MessageId, Vec<u32>>,
     lanes: FxHashMap<StreamEndpoints, LaneProgress>,
 }
 
 impl ArrivalOrder {
+    /// Forgets the oldest frame of a message at a node, which has passed it on and so will not admit it. A ring can
+    /// bring the same copy there again.
+    fn forward(&mut self, message: MessageId, node: NodeId) {
+        let Some(copies) = self.copies.get(&message) else { return };
+        let at_node = copies.iter().map(|copy| MessageCopy { message, copy: *copy, receiver: node });
+        let oldest = at_node.filter_map(|copy| Some((self.delivered.get(&copy)?.front()?.frame, copy)));
+        if let Some((_, copy)) = oldest.min_by_key(|(frame, _)| *frame) {
+            self.delivered.get_mut(&copy).and_then(VecDeque::pop_front);
+        }
+    }
+
     /// Describes the violation if a frame that was delivered later has already reached admission.
     fn check_order(&mut self, message_copy: MessageCopy, findings: &mut Found) -> Option<String> {
         let DeliveredFrame { frame, lane, position } = self.delivered.get_mut(&message_copy)?.pop_front()?;
@@ -62,7 +75,7 @@ impl ArrivalOrder {
 }
 
 impl Monitor for ArrivalOrder {
-    reads!(World { Died FrameSent FrameDelivered FrameLost } Seen { Arrived });
+    reads!(World { Died FrameSent FrameDelivered FrameLost } Seen { Arrived Relayed });
 
     fn begin(&mut self, plan: &Plan) -> bool {
         plan.config.links.references.is_some()
@@ -89,6 +102,13 @@ impl Monitor for ArrivalOrder {
                 progress.delivered_frames += 1;
                 let delivered = DeliveredFrame { frame, lane, position: progress.delivered_frames };
                 self.delivered.entry(message_copy).or_default().push_back(delivered);
+                let copies = self.copies.entry(message_copy.message).or_default();
+                if !copies.contains(&message_copy.copy) {
+                    copies.push(message_copy.copy);
+                }
+            }
+            Event::Seen(Observed::Relayed { message: Some(message), node, .. }) => {
+                self.forward(message, node)
             }
             Event::World(World::FrameLost { frame, .. }) => {
                 // A frame can also be lost after its delivery, if its reference cannot be resolved.
@@ -117,12 +137,24 @@ mod tests {
     /// Delivers three frames of a lane in order, drops those in `lost`, and admits the messages in `order`.
     /// Returns the number of violations.
     fn violations(lost: &[u32], order: &[u32]) -> usize {
+        violations_after_forwarding(&[], lost, order)
+    }
+
+    /// The receiver has had the messages in `forwarded` before, and has passed them on.
+    fn violations_after_forwarding(forwarded: &[u32], lost: &[u32], order: &[u32]) -> usize {
         let mut ledger = Ledger::configured(ArrivalOrder::ID, |config| {
             // Enable the invariant. The sizes of the two reference tables do not matter.
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
         let to = NodeId(RECEIVER);
 
+        for ordinal in forwarded {
+            let frame = FrameNumber(100 + u64::from(*ordinal));
+            let message = Some(message(*ordinal));
+            ledger.frame_sent(frame, message, 0, Class::Application);
+            ledger.event(&Event::World(World::FrameDelivered { frame, message, to, duplicate: false }));
+            ledger.event(&Event::Seen(Observed::Relayed { message, node: to, life: Life(0) }));
+        }
         for ordinal in 0..3 {
             let frame = FrameNumber(ordinal.into());
             let message = Some(message(ordinal));
@@ -154,5 +186,11 @@ mod tests {
         assert_eq!(violations(none_lost, &[0, 1, 2]), 0);
         assert_eq!(violations(&[1], &[0, 2]), 0, "frame 1 was lost");
         assert_eq!(violations(none_lost, &[0, 2, 1]), 1, "frame 2 overtook frame 1");
+    }
+
+    #[test]
+    fn a_frame_that_was_forwarded_does_not_stand_for_a_later_one_of_its_message() {
+        assert_eq!(violations_after_forwarding(&[1, 0], &[], &[0, 1, 2]), 0);
+        assert_eq!(violations_after_forwarding(&[1, 0], &[], &[1, 0, 2]), 1);
     }
 }
