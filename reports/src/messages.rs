@@ -57,9 +57,15 @@ pub(crate) fn messages_csv(log: &MessageLog) -> String {
             record.last_reason.unwrap_or_default().to_owned(),
         ];
         cells.extend(stages);
+        cells.push(record.flow.unwrap_or_default().to_owned());
+        cells.push(record.via.map_or_else(String::new, |relay| relay.0.to_string()));
         cells
     };
-    csv(&[&COLUMNS[..], &Stage::columns().each_ref().map(String::as_str)].concat(), log.records().map(row))
+    let stages = Stage::columns();
+    csv(
+        &[&COLUMNS[..], &stages.each_ref().map(String::as_str), &["flow", "via"]].concat(),
+        log.records().map(row),
+    )
 }
 
 /// One sentence that says what became of a message and why. `time_spent` says where it waited.

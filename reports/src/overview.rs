@@ -17,6 +17,7 @@ use groundhog_core::metrics::readings::{Counts, Readings};
 use groundhog_core::metrics::{
     BACKLOG, DEVICE_BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT,
 };
+use groundhog_core::metrics::{FLOW_DELIVERED, FLOW_LATENCY, FLOW_OFFERED};
 use groundhog_core::outcome::account::{Loss, Period};
 use groundhog_core::plan::Plan;
 use groundhog_core::protections;
@@ -35,6 +36,7 @@ pub(crate) fn covers_metric(measured: &Readings<'_>, id: &str, figure: &Figure) 
         // A third-party metric may have one of these ids.
         THROUGHPUT => measured.throughput.is_some(),
         BACKLOG => measured.final_backlog.is_some(),
+        FLOW_OFFERED | FLOW_DELIVERED | FLOW_LATENCY => measured.flow_latency.is_some(),
         _ => figure.unit == SETTING || [PEAK_BACKLOG, DEVICE_BACKLOG, REFUSED_MESSAGES].contains(&id),
     }
 }

@@ -3,7 +3,7 @@
 use crate::format::duration;
 use crate::unit::Unit;
 use groundhog_core::metrics::readings::{Readings, Throughput};
-use groundhog_core::outcome::measurements::Resource;
+use groundhog_core::outcome::measurements::Upgrade;
 use groundhog_core::outcome::measurements::{Stage, StageTimes, TimeSpent};
 use std::cmp::Reverse;
 
@@ -75,30 +75,27 @@ fn describe_repeat(throughput: Throughput, completed: u64) -> Option<String> {
     })
 }
 
-/// The resource of which more helps most, if any does, and what that change delivers.
-pub(crate) fn best_relief(measured: &Readings<'_>) -> Option<(Resource, String)> {
+/// The upgrade that helps most, if any does, and what it delivers.
+pub(crate) fn best_relief(measured: &Readings<'_>) -> Option<(Upgrade, String)> {
     let bottleneck = measured.bottleneck.as_ref()?;
-    let (resource, completed) =
-        bottleneck.completed.iter().find(|(other, _)| Some(*other) == bottleneck.resource)?;
+    let (upgrade, completed) =
+        bottleneck.completed.iter().find(|(other, _)| Some(*other) == bottleneck.best)?;
     let delivered = describe_repeat(measured.throughput?, *completed)?;
-    Some((*resource, format!("{} delivers {delivered}", bottleneck.change(*resource))))
+    Some((*upgrade, format!("{} delivers {delivered}", bottleneck.change_of_subject(*upgrade))))
 }
 
 /// The result of the experiment, with that of every repeat.
 pub(crate) fn bottleneck(measured: &Readings<'_>) -> Option<String> {
     let bottleneck = measured.bottleneck.as_ref()?;
     let mut others = Vec::new();
-    for (resource, completed) in
-        bottleneck.completed.iter().filter(|(other, _)| Some(*other) != bottleneck.resource)
+    for (upgrade, completed) in
+        bottleneck.completed.iter().filter(|(other, _)| Some(*other) != bottleneck.best)
     {
-        others.push(format!(
-            "{} {}",
-            bottleneck.change(*resource),
-            describe_repeat(measured.throughput?, *completed)?
-        ));
+        let delivered = describe_repeat(measured.throughput?, *completed)?;
+        others.push(format!("{} {delivered}", bottleneck.change(*upgrade)));
     }
     let answer = match best_relief(measured) {
-        Some((resource, relief)) => format!("the {}: {relief}", resource.name()),
+        Some((upgrade, relief)) => format!("the {}: {relief}", upgrade.subject()),
         None => "none found: no single change helps".to_owned(),
     };
     Some(if others.is_empty() { answer } else { format!("{answer}. Also tried: {}", others.join(", ")) })

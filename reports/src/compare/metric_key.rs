@@ -10,7 +10,9 @@ use groundhog_core::ledger::totals::{BYTES, CRYPTOGRAPHY, DISK_OPERATIONS};
 use groundhog_core::metrics::capacity::RECOVERY;
 use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
 use groundhog_core::metrics::stored;
-use groundhog_core::metrics::{REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT};
+use groundhog_core::metrics::{
+    FLOW_DELIVERED, FLOW_LATENCY, FLOW_OFFERED, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT,
+};
 
 /// The path segment of latencies that are measured from the actual send time.
 pub(crate) const UNCORRECTED: &str = "uncorrected";
@@ -131,7 +133,7 @@ impl<'a> MetricKey<'a> {
         match self.segments[..] {
             // These restate the delivered messages, a latency or a setting.
             [DELIVERED_KEY | OFFERED_KEY | "lost" | "arrived"] | [THROUGHPUT | "verdicts", _] => true,
-            [ACCOUNT, ..] => true,
+            [ACCOUNT | FLOW_OFFERED | FLOW_DELIVERED | FLOW_LATENCY, ..] => true,
             [.., "samples" | "min_ns" | "limit"] | [.., UNCORRECTED | "production", _] => true,
             // These describe the test, and not the protection.
             ["events" | "simulated_ns"] | [CHECKED | SKIPPED | UNSERVED | "coverage", ..] => true,
@@ -150,6 +152,8 @@ impl<'a> MetricKey<'a> {
     /// count can have such a key too; use [`Self::samples_key`] to tell them apart.
     pub fn percentile_label(&self) -> Option<&'static str> {
         match self.segments[..] {
+            // The thresholds apply to the classes, which have the same messages.
+            [FLOW_LATENCY, ..] => None,
             [.., class, field] if class != UNCORRECTED => label_of_latency_field(field),
             _ => None,
         }

@@ -5,6 +5,7 @@
 
 pub mod align;
 mod brief;
+mod flows;
 mod measured;
 mod metric_key;
 mod noise;
@@ -19,6 +20,7 @@ mod summary_format_1;
 pub mod thresholds;
 mod trend;
 
+pub(crate) use flows::FLOW_COLUMNS;
 pub(crate) use measured::fields_of;
 pub use measured::{CompareError, Measured, measured};
 pub use scenario::ScenarioPair;

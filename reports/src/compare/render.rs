@@ -6,7 +6,7 @@ use super::noise::describe_noise;
 use super::scenario::LatencyPair;
 use super::settings::changed_settings;
 use super::thresholds::Limited;
-use super::{Comparison, Pair, ScenarioPair};
+use super::{Comparison, FLOW_COLUMNS, Pair, ScenarioPair};
 use crate::compare::metric_key::MetricKey;
 use crate::failure::Exit;
 use crate::format::{count, counted, duration, first_of, percentage};
@@ -194,13 +194,18 @@ impl Comparison<'_> {
         text
     }
 
-    /// The changed settings, and the tables of changes.
+    /// The flows, the changed settings, and the tables of changes.
     fn changes(&self, width: usize, is_verbose: bool) -> String {
         let differing = Vec::from_iter(self.differing());
         // The settings, and the heading of the brief table, are those of the first scenario that differs.
         let Some(first) = differing.first() else { return String::new() };
         let settings = changed_settings(&first.before.command, &first.after.command);
         let mut text: String = settings.iter().map(|line| paragraph(line, width)).collect();
+        if let [only] = &differing[..]
+            && let rows @ [_, ..] = &only.flow_rows()[..]
+        {
+            text = format!("{}\n{text}", table(&FLOW_COLUMNS, rows, width));
+        }
         if is_verbose {
             return text + &Vec::from_iter(differing.iter().map(|scenario| scenario.text(width))).join("\n");
         }

@@ -26,7 +26,7 @@ pub(super) fn scenario_chapters<'r>(
 ) -> Vec<Chapter<'r>> {
     let totals = &scenario.totals;
     let outcome = run.map(|(_, outcome)| outcome);
-    let mut chapters = Vec::new();
+    let mut chapters = metrics::network_chapters(totals);
     if let Some(run) = run {
         chapters.push(metrics::throughput_and_latency(totals, run, charts));
     }

@@ -49,12 +49,14 @@ fn scenario(
 ) -> Html {
     pair.scenario.clone_into(&mut charts.prefix);
     let [before, after] = sides.each_ref().map(|side| html! { code { (side.metrics.command) } });
+    let flows = Section::plain(crate::compare::FLOW_COLUMNS.into(), pair.flow_rows());
     let changes = Section::plain(vec!["", "before", "after", "change"], comparison.largest_changes(&[pair]));
     html! {
         h2 { (pair.scenario) }
         (facts(&[("Before", before), ("After", after)]))
         @if !pair.is_unchanged() { p.note { (capitalised(&pair.divergence())) "." } }
         @if pair.has_same_seeds {
+            @if !flows.rows.is_empty() { h3 { "Flows" } (section(&flows)) }
             h3 { "Largest changes" }
             (section(&changes))
             (latency(sides, charts))

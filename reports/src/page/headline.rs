@@ -102,10 +102,10 @@ fn bottleneck(totals: &Totals) -> Option<Headline> {
     let measured = totals.readings();
     measured.bottleneck.as_ref()?;
     let (name, remark) = match best_relief(&measured) {
-        Some((resource, relief)) => (resource.name(), relief),
-        None => ("none found", "no single change helps".to_owned()),
+        Some((upgrade, relief)) => (upgrade.subject(), relief),
+        None => ("none found".to_owned(), "no single change helps".to_owned()),
     };
-    Some(Headline::new("Bottleneck", name.to_owned(), remark).stand_out_if(true))
+    Some(Headline::new("Bottleneck", name, remark).stand_out_if(true))
 }
 
 /// p50 and p99 of the delivered messages of all classes. With steady traffic, they exclude the warm-up.

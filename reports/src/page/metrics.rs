@@ -2,11 +2,12 @@
 
 use super::Chapter;
 use super::elements::section;
+use super::network::drawing;
 use crate::effects::effects;
 use crate::format::duration;
 use crate::plot::{self, Charts, LatencySeries, MAX_SERIES, TimeCharts};
 use crate::report::Run;
-use crate::sections::hubs::HUBS;
+use crate::sections::network::{FLOWS, GROUPS, flow_table, group_table};
 use crate::sections::{Section, counts_with_shares, latency_table, sections};
 use crate::totals::Totals;
 use groundhog_core::figures::{ByName, Shape};
@@ -46,9 +47,7 @@ pub(super) fn metric_chapters(
             _ if table.id == "limits" => {
                 chapters.insert(0, (table.title, html! { div.bars { (section(table)) } }))
             }
-            _ if table.id == HUBS => {
-                chapters.insert(0, (table.title, html! { div.bars { (section(table)) } }))
-            }
+            _ if [FLOWS, GROUPS].contains(&table.id) => {}
             _ => other_tables.push(table),
         }
     }
@@ -60,6 +59,15 @@ pub(super) fn metric_chapters(
         chapters.push((table.title, section(table)));
     }
     chapters
+}
+
+/// The chapters of a scenario's flows and groups.
+pub(super) fn network_chapters(totals: &Totals) -> Vec<Chapter<'static>> {
+    let measured = &totals.readings();
+    let flows = flow_table(measured).map(|table| (table.title, section(&table)));
+    let groups =
+        group_table(measured).map(|table| (table.title, html! { (drawing(measured)) (section(&table)) }));
+    flows.into_iter().chain(groups).collect()
 }
 
 /// The tables of counters that are not empty, and the table of faults, side by side.

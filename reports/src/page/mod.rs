@@ -13,6 +13,7 @@ mod headline;
 mod history;
 mod messages;
 mod metrics;
+mod network;
 mod nodes;
 mod scenarios;
 mod search;
@@ -91,7 +92,10 @@ pub(crate) fn report_page(report: &Report<'_>, attachments: &[Attachment], chart
     if let Some((log, command)) = report.messages {
         let index =
             chapters.iter().position(|(title, _)| *title == "Overview").unwrap_or(chapters.len().min(1));
-        chapters.insert(index, ("Who fared worst", nodes::chapter(log)));
+        chapters.insert(
+            index,
+            ("Who fared worst", nodes::chapter(log, report.run.map(|(plan, _)| plan.roles()))),
+        );
         chapters.insert(index + 1, ("Single messages", messages::chapter(log, command)));
     }
     chapters.push(("Run details", run_details(report, attachments)));

@@ -2,7 +2,7 @@
 //!
 //! [`sections`] builds a [`Section`] for each metric, according to the [`Shape`] of its data.
 
-use super::hubs::hub_table;
+use super::network::{flow_table, group_table};
 use super::style::StyledCell;
 use super::{Section, cases, span_table};
 use crate::format::{count, duration};
@@ -12,6 +12,7 @@ use groundhog_core::figures::{ByName, Cell, CellValue, LimitUse, Shape};
 use groundhog_core::latency::{LADDER, Latency, percentile};
 use groundhog_core::metrics::FOOTPRINT;
 use groundhog_core::metrics::Readings;
+use groundhog_core::metrics::STEADY_LATENCY;
 use groundhog_core::metrics::capacity::RECOVERY;
 use groundhog_core::metrics::effects::recoveries::LOCKOUT;
 use groundhog_core::metrics::effects::summary::{EFFECT_PREFIX, OTHER_CAUSES};
@@ -37,8 +38,13 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
         if section.id == "latency" && measured.steady_latency.is_some() {
             section.is_shown_by_default = false;
         }
+        // The table of flows has the same messages.
+        if section.id == STEADY_LATENCY && measured.flow_latency.is_some() {
+            section.is_shown_by_default = false;
+        }
     }
-    sections.extend(hub_table(measured, usize::MAX));
+    sections.extend(flow_table(measured));
+    sections.extend(group_table(measured));
     sections.push(limits_table(totals));
     sections.extend(cases::section(totals));
     sections.push(deviations_table(totals));

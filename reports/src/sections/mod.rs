@@ -6,8 +6,8 @@
 pub mod adjusted;
 pub(crate) mod cases;
 mod coverage;
-pub(crate) mod hubs;
 mod metrics;
+pub(crate) mod network;
 pub(crate) mod style;
 
 pub(crate) use coverage::{run_coverage_table, scenario_coverage_table, swarm_table};

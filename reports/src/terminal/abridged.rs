@@ -1,8 +1,7 @@
-//! Shortens a table that has a row for each hub, or for each boot or minute of a long run.
+//! Shortens a table that has a row for each boot or minute of a long run.
 
 use crate::format::count;
 use crate::sections::Section;
-use crate::sections::hubs::{HUBS, hub_table};
 use crate::totals::Totals;
 use groundhog_core::figures::{Cell, Shape};
 use std::collections::BTreeSet;
@@ -13,11 +12,6 @@ const FIRST_ROWS: usize = 3;
 
 /// Keeps the first rows of a long table, the last, and the one with the highest value of each column.
 pub(super) fn abridge(table: &mut Section, totals: &Totals) {
-    if table.id == HUBS
-        && let Some(busiest) = hub_table(&totals.readings(), MAX_ROWS)
-    {
-        *table = busiest;
-    }
     let Some(Shape::Table { columns, rows }) = totals.figures.get(table.id).map(|total| &total.figure.shape)
     else {
         return;

@@ -13,7 +13,9 @@ use crate::process::registration::REGISTERED;
 use crate::results::exit::print_answer;
 use clap::Args;
 use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
-use groundhog_core::metrics::stored::{BY_NODE_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX};
+use groundhog_core::metrics::stored::{
+    GROUP_PREFIX, LINKS_PREFIX, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX,
+};
 use groundhog_core::plan::script;
 use groundhog_reports::Exit;
 use groundhog_reports::text::table::table;
@@ -162,6 +164,11 @@ fn describe_incident(incident: &Incident) -> Result<String> {
 
 /// The term that explains a stored figure, or else its id.
 fn topic_of_figure(id: &str) -> &str {
-    let topics = [(REMOVAL_PREFIX, "experiment"), (RANGE_PREFIX, "recovery"), (BY_NODE_PREFIX, "by-node")];
+    let topics = [
+        (REMOVAL_PREFIX, "experiment"),
+        (RANGE_PREFIX, "recovery"),
+        (GROUP_PREFIX, "group"),
+        (LINKS_PREFIX, "group"),
+    ];
     topics.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map_or(id, |(_, topic)| topic)
 }

@@ -97,7 +97,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
     "receipts-edges", "receipts-defaults",
     "slot-rotation", "stalled-lane", "control-behind-bulk",
     "quarantined-peer", "restart-loop", "replay-after-restart", "crash-after-receipt",
-    "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "mesh", "all-faults", "random-calls",
+    "steady-streams", "steady-guard", "steady-registry", "steady-receipts", "mesh", "fleet", "all-faults", "random-calls",
 };
 
 /// The scenario that lists `bug` under `detects`.

@@ -34,14 +34,17 @@ pub fn doubt(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option
 /// The stated cycles that the runs of a scenario are too short for, as a clause with a remedy.
 pub fn uncovered_cycles(scenario: &Scenario, checks: &[Check], metrics: &Metrics) -> Option<String> {
     let load = measured_load(scenario, metrics);
-    let cycles = Vec::from_iter(load.cycles().into_iter().map(|cycle| between_crashes(cycle, &load)));
+    let mut cycles = Vec::from_iter(load.cycles().into_iter().map(|cycle| between_crashes(cycle, &load)));
+    cycles.retain(|cycle| !(cycle.is_computed && metrics.has_settled_levels));
     uncovered(&load, &cycles, checks, metrics)
 }
 
-/// Like [`uncovered_cycles`], for runs that are also made without their faults.
+/// Like [`uncovered_cycles`], for the runs of `size` that are also made without their faults.
 pub fn uncovered_without_faults(scenario: &Scenario, checks: &[Check]) -> Option<String> {
     let load = Load::of(scenario);
-    uncovered(&load, &load.cycles(), checks, &Metrics::default())
+    let mut cycles = load.cycles();
+    cycles.retain(|cycle| !cycle.is_computed);
+    uncovered(&load, &cycles, checks, &Metrics::default())
 }
 
 /// The gauges that rose throughout the measured time, and can make a requirement fail if they go on.

@@ -333,7 +333,7 @@ fn cover_cycles(
 ) -> (Lengths, Vec<&'static str>) {
     let mut lengths = Lengths::of(load);
     let mut names = Vec::new();
-    for cycle in load.cycles() {
+    for cycle in load.cycles().into_iter().filter(|cycle| !cycle.is_computed) {
         for check in checks.iter().filter(|check| depends_on(check, &cycle)) {
             let mut needed = lengths.covering(&cycle, check, load.scenario());
             let is_at_risk = is_at_risk(check, &cycle);

@@ -183,7 +183,7 @@ fn measured_spelling(name: &str, runs: &[&Metrics]) -> String {
     }
 }
 
-/// Rejects a reason, a cause or a class that the protection does not have, which would count nothing.
+/// Rejects a reason, a cause, a class, a flow or a group that the runs do not have, which would count nothing.
 fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), String> {
     let has_detail = matches!(metric.quantity, Quantity::Refused(Some(_)) | Quantity::Losses(_));
     let base = measured_spelling(&metric.base, runs);
@@ -194,6 +194,7 @@ fn check_names_in_scope(metric: &ScopedMetric, runs: &[&Metrics]) -> Result<(), 
     {
         zero_counter_or_error(&base, runs)?;
     }
+    metric.scope.check_names(runs)?;
     let Some(class) = &metric.scope.class else { return Ok(()) };
     let mut classes = BTreeSet::from_iter(
         measured_names(runs).filter_map(|name| name.strip_prefix("latency.")?.strip_suffix(".max")),

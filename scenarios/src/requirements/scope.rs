@@ -2,25 +2,43 @@
 //!
 //! They are computed from the same records as `messages.csv`, which a run keeps only if it has such a metric.
 
-use super::metrics::is_named;
+use super::metrics::{Metrics, is_named};
 use groundhog_core::latency::{LADDER, Latency};
 use groundhog_core::metrics::record::{MessageLog, MessageRecord};
 use groundhog_core::outcome::account::FailureKind;
+use groundhog_core::plan::groups::{HUBS, NodeRole, OTHERS, Roles, SPOKES};
 use groundhog_core::plan::script::NodeName;
+use groundhog_core::plan::traffic::Flow;
 use groundhog_core::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::metrics::REFUSED_MESSAGES;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
+use std::collections::BTreeSet;
 
 /// With more latencies than this, a percentile is known only within a bucket of its histogram.
 const MAX_EXACT_LATENCIES: usize = 1_000_000;
 
+/// `KEY=VALUE`, or `KEY!=VALUE`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Condition<T> {
+    value: T,
+    is_negated: bool,
+}
+
+impl<T> Condition<T> {
+    fn holds(&self, matches: impl FnOnce(&T) -> bool) -> bool {
+        matches(&self.value) != self.is_negated
+    }
+}
+
 /// The conditions that a message must all meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    from: Option<NodeName>,
-    to: Option<NodeName>,
+    from: Option<Condition<NodeName>>,
+    via: Option<Condition<NodeName>>,
+    to: Option<Condition<NodeName>>,
+    flow: Option<Condition<String>>,
     /// In lower case.
     pub class: Option<String>,
     /// The period of the offer. It includes its start, but not its end.
@@ -38,16 +56,26 @@ impl Scope {
             let Some((key, value)) = parts.filter(|(_, value)| !value.is_empty()) else {
                 return Err("expected KEY=VALUE in the scope, as in {from=7,at=16s..19s}".to_owned());
             };
+            let is_negated = key.ends_with('!');
+            let key = key.strip_suffix('!').unwrap_or(key).trim_end();
             if keys.contains(&key) {
                 return Err(format!("the scope has `{key}` twice"));
             }
             keys.push(key);
+            let node = || parse_node(key, value).map(|value| Some(Condition { value, is_negated }));
             match key {
-                "from" => scope.from = Some(parse_node(key, value)?),
-                "to" => scope.to = Some(parse_node(key, value)?),
+                "from" => scope.from = node()?,
+                "via" => scope.via = node()?,
+                "to" => scope.to = node()?,
+                "flow" => scope.flow = Some(Condition { value: value.to_owned(), is_negated }),
+                "class" | "at" if is_negated => return Err(format!("`{key}` takes no `!=`")),
                 "class" => scope.class = Some(value.to_owned()),
                 "at" => scope.parse_period(value).map_err(|why| format!("`at={value}`: {why}"))?,
-                _ => return Err(format!("unknown key `{key}` in the scope: expected from, to, class or at")),
+                _ => {
+                    return Err(format!(
+                        "unknown key `{key}` in the scope: expected from, via, to, flow, class or at"
+                    ));
+                }
             }
         }
         Ok(scope)
@@ -92,21 +120,65 @@ impl Scope {
         Some(self.end?.0 - self.start.0)
     }
 
-    /// Whether a run needs to know its hubs and spokes.
+    fn nodes(&self) -> impl Iterator<Item = Condition<NodeName>> {
+        [self.from, self.via, self.to].into_iter().flatten()
+    }
+
+    /// Whether a run needs to know the group of each node.
     pub fn names_role(&self) -> bool {
-        self.from.into_iter().chain(self.to).any(NodeName::is_role)
+        self.nodes().any(|node| node.value.group().is_some())
+    }
+
+    /// Fails for a flow or a node of a group that none of `runs` has. The hubs of a scenario may differ between seeds.
+    pub fn check_names(&self, runs: &[&Metrics]) -> Result<(), String> {
+        let flows = BTreeSet::from_iter(runs.iter().flat_map(|run| &run.flows).map(|flow| flow.name));
+        if let Some(Condition { value: flow, .. }) = &self.flow
+            && !flows.contains(flow.as_str())
+        {
+            let known = if flows.is_empty() {
+                "the scenario has none".to_owned()
+            } else {
+                format!("expected {}", Vec::from_iter(flows).join(", "))
+            };
+            return Err(format!("unknown flow `{flow}`: {known}"));
+        }
+        let groups = || runs.iter().flat_map(|run| &run.network.groups);
+        for Condition { value: name, is_negated } in self.nodes() {
+            let Some(group) = name.group().filter(|group| is_negated || ![HUBS, SPOKES].contains(group))
+            else {
+                continue;
+            };
+            let index = if let NodeName::Member(_, index) = name { Some(index) } else { None };
+            if !groups().any(|(known, used)| *known == group && u64::from(index.unwrap_or(0)) < used.nodes) {
+                let mut known = Vec::from_iter(BTreeSet::from_iter(groups().map(|(known, _)| *known)));
+                known.retain(|known| *known != OTHERS);
+                let expected =
+                    NodeName::fixed_syntax(if known.is_empty() { &[HUBS, SPOKES] } else { &known });
+                return Err(format!("there is no `{}`: expected {expected}", NodeRole { group, index }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a flow's messages can meet the conditions on the flow and the class.
+    pub fn admits(&self, flow: &Flow) -> bool {
+        self.flow.as_ref().is_none_or(|condition| condition.holds(|name| name == flow.name))
+            && self.class.as_ref().zip(flow.class).is_none_or(|(name, class)| is_named(class.id(), name))
     }
 
     /// Whether a message meets the conditions other than the period.
-    fn selects(&self, record: &MessageRecord, plan: &Plan) -> bool {
-        let is_named_node = |name: Option<NodeName>, node: NodeId| {
-            name.is_none_or(|name| name.includes(node, plan.nodes[node.index()].role))
+    fn selects(&self, record: &MessageRecord, roles: &Roles) -> bool {
+        let is_named_node = |condition: Option<Condition<NodeName>>, node: Option<NodeId>| {
+            let is_node = |name: &NodeName| node.is_some_and(|node| name.includes(node, roles));
+            condition.is_none_or(|condition| condition.holds(is_node))
         };
         // Held mail is in two classes: `mail`, and the one in which it was sent.
         let is_in_class =
             |class: &String| is_named(record.class, class) || is_named(record.offered_class, class);
-        is_named_node(self.from, record.from)
-            && is_named_node(self.to, record.to)
+        is_named_node(self.from, Some(record.from))
+            && is_named_node(self.via, record.via)
+            && is_named_node(self.to, Some(record.to))
+            && self.flow.as_ref().is_none_or(|flow| flow.holds(|name| record.flow == Some(name)))
             && self.class.as_ref().is_none_or(is_in_class)
     }
 
@@ -125,8 +197,9 @@ pub fn reject_three_dots(range: &str) -> Result<(), String> {
 
 /// Also reads `n7`, as reports print it.
 fn parse_node(key: &str, value: &str) -> Result<NodeName, String> {
-    let name = NodeName::parse_fixed(value.strip_prefix('n').unwrap_or(value));
-    name.ok_or_else(|| format!("`{key}={value}`: expected {}", NodeName::FIXED_SYNTAX))
+    let id = value.strip_prefix('n').filter(|id| id.parse::<u16>().is_ok());
+    let expected = || format!("`{key}={value}`: expected a node's number from 0, a group, all or GROUP-N");
+    NodeName::parse_fixed(id.unwrap_or(value)).ok_or_else(expected)
 }
 
 /// What is measured of the messages in a scope.
@@ -240,7 +313,8 @@ impl ScopedMetric {
             completed: 0,
             fastest_ns: u64::MAX,
         };
-        for record in log.records().filter(|record| self.scope.selects(record, plan)) {
+        let roles = plan.roles();
+        for record in log.records().filter(|record| self.scope.selects(record, &roles)) {
             let latency_ns = record.ended_at.0 - record.offered_at.0;
             if record.failure.is_none() {
                 total.completed += u64::from(self.scope.contains(record.ended_at));

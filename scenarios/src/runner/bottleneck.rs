@@ -5,10 +5,11 @@
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Side};
 use groundhog_core::outcome::measurements::Bottleneck;
-use groundhog_core::outcome::measurements::Resource;
+use groundhog_core::outcome::measurements::{NetworkUse, Part, Resource, Upgrade};
 use groundhog_reports::Totals;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
+use std::cmp::Reverse;
 
 /// A smaller gain can come from a mere change of the timing.
 const MIN_GAIN: f64 = 1.05;
@@ -20,8 +21,14 @@ const CLEAR_GAIN: f64 = 1.25;
 /// The key of [`Resource::LaneWindow`].
 pub const LANE_WINDOW: &str = "config.lane_window";
 
+/// A group's or a link's resource is tried if it is in use for this many thousandths of the time.
+const MIN_SHARE: u64 = 200;
+
+/// Each costs a run, so only this many are tried, the busiest first.
+const MAX_PARTS: usize = 4;
+
 struct Repeat {
-    resource: Resource,
+    upgrade: Upgrade,
     metrics: Metrics,
     /// See [`gain`].
     gain: f64,
@@ -39,30 +46,64 @@ pub fn add_if_overloaded(plan: &Plan, outcome: &mut Outcome, run: impl Fn(&Plan)
         variant.set_probes_recovery(false);
         Some(metrics(&variant, &run(&variant).filter(|outcome| outcome.cut.is_none())?))
     };
-    let measure_all = |variants: Vec<Plan>| variants.into_iter().map(measure).collect();
+    let measure_all = |variants: Vec<Plan>| variants.into_iter().map(&measure).collect();
     outcome.measurements.bottleneck = find(plan, &metrics(plan, outcome), &[], &Resource::ALL, measure_all);
 }
 
-/// Tries each of the `candidates` that `plan` limits. `original` holds the metrics of `plan`, and `measure` returns
-/// those of other plans, or `None` if one has not finished.
+/// Tries each of the `candidates` that `plan` limits: in single groups and kinds of link if it has those, and in the
+/// whole network if that does not help. `original` holds the metrics of `plan`, and `measure` returns those of other
+/// plans, or `None` if one has not finished.
 pub fn find(
     plan: &Plan,
     original: &Metrics,
     checks: &[Check],
     candidates: &[Resource],
-    measure: impl FnOnce(Vec<Plan>) -> Option<Vec<Metrics>>,
+    measure: impl Fn(Vec<Plan>) -> Option<Vec<Metrics>>,
 ) -> Option<Bottleneck> {
-    let variants = candidates.iter().filter_map(|resource| Some((*resource, plan.with_twice(*resource)?)));
-    let (resources, plans): (Vec<Resource>, Vec<Plan>) = variants.unzip();
-    let lane_window = plan.with_twice(Resource::LaneWindow).and_then(|plan| plan.lane_window());
-    let repeat = |(resource, metrics)| Repeat { resource, gain: gain(original, &metrics, checks), metrics };
-    let repeats = Vec::from_iter(resources.into_iter().zip(measure(plans)?).map(repeat));
+    let try_all = |upgrades: Vec<Upgrade>| {
+        let variants = upgrades.into_iter().filter_map(|upgrade| Some((upgrade, plan.with_twice(upgrade)?)));
+        let (upgrades, plans): (Vec<Upgrade>, Vec<Plan>) = variants.unzip();
+        let repeat = |(upgrade, metrics)| Repeat { upgrade, gain: gain(original, &metrics, checks), metrics };
+        Some(Vec::from_iter(upgrades.into_iter().zip(measure(plans)?).map(repeat)))
+    };
+    // An external program has one processor time for all its nodes.
+    let parts =
+        if plan.protection.is_external() { Vec::new() } else { busy_parts(&original.network, candidates) };
+    let (of_lanes, of_hardware): (Vec<Upgrade>, Vec<Upgrade>) = candidates
+        .iter()
+        .map(|resource| Upgrade::from(*resource))
+        .partition(|upgrade| matches!(upgrade.resource, Resource::LaneWindow | Resource::Latency));
+    let mut repeats =
+        try_all([if parts.is_empty() { &of_hardware[..] } else { &parts }, &of_lanes].concat())?;
+    if !parts.is_empty() && most_helpful(original, &repeats).is_none() {
+        repeats.extend(try_all(of_hardware)?);
+    }
+    let lane_window = plan.with_twice(Resource::LaneWindow.into()).and_then(|plan| plan.lane_window());
     let completed = |metrics: &Metrics| (goodput(metrics) * metrics.measured_s).round() as u64;
     Some(Bottleneck {
-        resource: most_helpful(original, &repeats),
+        best: most_helpful(original, &repeats),
         lane_window,
-        completed: repeats.iter().map(|repeat| (repeat.resource, completed(&repeat.metrics))).collect(),
+        completed: repeats.iter().map(|repeat| (repeat.upgrade, completed(&repeat.metrics))).collect(),
     })
+}
+
+/// The upgrades of single groups and kinds of link that are worth a run.
+fn busy_parts(network: &NetworkUse, resources: &[Resource]) -> Vec<Upgrade> {
+    let mut parts = Vec::new();
+    for (name, group) in network.in_order() {
+        let part = Part::Group(name);
+        // One task can use only one core.
+        parts.push((group.processor * group.cores, Upgrade { resource: Resource::Processor, part }));
+        parts.push((group.disk, Upgrade { resource: Resource::Disk, part }));
+    }
+    for (ends, used) in &network.links {
+        parts.extend(
+            used.busiest.map(|share| (share, Upgrade { resource: Resource::Link, part: Part::Links(*ends) })),
+        );
+    }
+    parts.retain(|(share, upgrade)| *share >= MIN_SHARE && resources.contains(&upgrade.resource));
+    parts.sort_by_key(|(share, _)| Reverse(*share));
+    parts.into_iter().take(MAX_PARTS).map(|(_, upgrade)| upgrade).collect()
 }
 
 fn goodput(metrics: &Metrics) -> f64 {
@@ -89,24 +130,25 @@ fn gain(original: &Metrics, repeat: &Metrics, checks: &[Check]) -> f64 {
     missed.map(|check| of_check(check).unwrap_or(1.0)).reduce(f64::min).unwrap_or(1.0)
 }
 
-fn most_helpful(original: &Metrics, repeats: &[Repeat]) -> Option<Resource> {
+fn most_helpful(original: &Metrics, repeats: &[Repeat]) -> Option<Upgrade> {
     let ends_overload =
         |repeat: &Repeat| original.is_overloaded && !repeat.metrics.is_overloaded && repeat.gain > 1.0;
     let has_changed_window = original.title(LANE_WINDOW).is_some();
-    let is_clear = |repeat: &Repeat| repeat.resource == Resource::LaneWindow && repeat.gain > CLEAR_GAIN;
+    let is_clear =
+        |repeat: &Repeat| repeat.upgrade.resource == Resource::LaneWindow && repeat.gain > CLEAR_GAIN;
     if has_changed_window && repeats.iter().any(is_clear) {
-        return Some(Resource::LaneWindow);
+        return Some(Resource::LaneWindow.into());
     }
     // All repeats that keep up deliver the same, so their latency ranks them.
     let merit = |repeat: &Repeat| {
         let median_ns = repeat.metrics.latency_of_delivered(500).filter(|_| ends_overload(repeat));
         let merit = median_ns.map_or(repeat.gain, |ns| 1.0 / ns as f64);
-        let lead = if repeat.resource == Resource::LaneWindow { CLEAR_GAIN } else { 1.0 };
+        let lead = if repeat.upgrade.resource == Resource::LaneWindow { CLEAR_GAIN } else { 1.0 };
         // Shorter links lower every latency, but are the hardest to get. So they come last.
-        (ends_overload(repeat), repeat.resource != Resource::Latency, merit / lead)
+        (ends_overload(repeat), repeat.upgrade.resource != Resource::Latency, merit / lead)
     };
     let helpful = repeats.iter().filter(|repeat| repeat.gain >= MIN_GAIN || ends_overload(repeat));
     let best = helpful
         .max_by(|left, right| merit(left).partial_cmp(&merit(right)).unwrap_or(std::cmp::Ordering::Equal));
-    best.map(|repeat| repeat.resource)
+    best.map(|repeat| repeat.upgrade)
 }

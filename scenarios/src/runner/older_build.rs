@@ -80,10 +80,14 @@ pub fn plan_for_version(plan: &Plan, version: &str) -> Option<Plan> {
     let mut adapted = plan.clone();
     if patch <= LAST_WITHOUT_RETENTION {
         adapted = without_retention(&adapted).unwrap_or(adapted);
+        adapted.flows.clear();
+        // The names of groups change nothing in a run, unless those have their own machines.
+        if adapted.group_machines.is_empty() {
+            adapted.nodes.iter_mut().for_each(|node| node.role = None);
+        }
     }
     if patch <= LAST_WITHOUT_CREATION_MARKER {
         adapted = adapted.without_creation_marker().unwrap_or(adapted);
-        adapted.nodes.iter_mut().for_each(|node| node.role = None);
     }
     (adapted != *plan).then_some(adapted)
 }

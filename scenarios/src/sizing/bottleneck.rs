@@ -125,11 +125,12 @@ pub fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> 
 /// Names the bottleneck, or else the busy resources.
 fn describe_resources(trial: &Trial) -> Option<String> {
     match trial.best_change() {
-        Some((Resource::LaneWindow, change)) => Some(format!(
+        Some((upgrade, change)) if upgrade.resource == Resource::LaneWindow => Some(format!(
             " Bottleneck: {LANE_WINDOW}. Messages wait for their lane, and {change} helps most."
         )),
-        Some((resource, change)) => {
-            Some(format!(" Bottleneck: the {}, so {change} helps most.", resource.name()))
+        Some((upgrade, _)) => {
+            let change = trial.bottleneck.as_ref()?.change_of_subject(upgrade);
+            Some(format!(" Bottleneck: the {}, so {change} helps most.", upgrade.subject()))
         }
         None => {
             let describe =

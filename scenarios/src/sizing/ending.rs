@@ -39,6 +39,11 @@ impl Ending {
         let mut limits = SizedLimit::all(scenario);
         limits.iter_mut().for_each(|limit| limit.observe(metrics, series));
         rise::estimate(&mut limits, scenario);
+        metrics.has_settled_levels = true;
+        if scenario.log.is_none() && metrics.has_attackers() {
+            // A flood is meant to fill these.
+            limits.iter_mut().filter(|limit| limit.facts.confines_floods).for_each(|limit| limit.rise = None);
+        }
         let overflows = limits.iter().filter_map(|limit| {
             let rise = limit.rise?;
             let capacity = raise_gauge(metrics, limit, limit.peak())?;
@@ -80,7 +85,7 @@ impl Ending {
     pub fn missing_headroom(&self, varied: &str, checks: &[Check], metrics: &Metrics) -> Option<String> {
         // A flood takes any room.
         let needs_room = checks.iter().any(|check| check.limits_losses() && check.is_absolute())
-            && !metrics.iter().any(|(name, _)| name.starts_with("attackers."));
+            && !metrics.has_attackers();
         for limit in self.limits.iter().filter(|limit| limit.is_lifted) {
             let used = limit.gauge().and_then(|gauge| metrics.use_of(gauge));
             let is_exceeded = used.is_some_and(|used| limit.needed() > used.limit);

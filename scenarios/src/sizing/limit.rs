@@ -70,6 +70,8 @@ pub struct SizedLimit {
     pub highest: u64,
     /// The highest use in any run.
     pub measured: u64,
+    /// The group of the node that had it, unless all groups use as much.
+    pub group: Option<&'static str>,
     /// The use over time, in the run with that peak.
     pub history: Option<History>,
     pub rise: Option<Rise>,
@@ -146,6 +148,7 @@ impl SizedLimit {
         let Some(gauge) = self.gauge() else { return };
         if let Some(peak) = self.peak_in(metrics).filter(|peak| *peak > self.measured) {
             self.measured = peak;
+            self.group = metrics.network.group_with_peak(gauge);
             let mut histories = series_of_runs.iter().filter_map(|series| series.gauges.get(gauge));
             // Every simulated sender connects at boot, whenever the real one did.
             if self.path != SLOTS {

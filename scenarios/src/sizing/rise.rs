@@ -1,8 +1,9 @@
-//! Estimates the peaks that a log is too short to show, by continuing their rise for the lifetime of an entry.
+//! Estimates the peaks that a log or a run is too short to show, by continuing their rise for the lifetime of an entry.
 
 use super::experiment::max_value;
 use super::limit::{FLOOR, PEER_AGE, POOL, Rise, SLOTS, SizedLimit, find, sender_table};
-use groundhog_core::plan::cycles::Load;
+use crate::input::steady_state::Lengths;
+use groundhog_core::plan::cycles::{Load, NewSenders};
 use groundhog_core::plan::traffic::log::{Log, scaled};
 use groundhog_core::protection::limit::Content;
 use groundhog_engine::guard::CLEANUP_MS;
@@ -18,9 +19,9 @@ const MIN_RISE: u64 = 4;
 /// So is one of less than this part of a gauge's level.
 const NOISE_DIVISOR: u64 = 20;
 
-/// Sets the rise of each limit whose use is still rising at the end of the scenario's log.
+/// Sets the rise of each limit whose use is still rising at the end of the scenario's traffic.
 pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
-    let Some(log) = scenario.log.as_ref() else { return };
+    let Some(log) = scenario.log.as_ref() else { return add_new_accounts(limits, scenario) };
     let length_s = log.length_us as f64 / 1e6;
     let sender_lifetime_s = sender_lifetime_s(limits);
     let new_senders = sender_lifetime_s.and_then(|lifetime_s| new_senders(log, lifetime_s));
@@ -49,6 +50,54 @@ pub fn estimate(limits: &mut [SizedLimit], scenario: &Scenario) {
             Content::Senders | Content::SomeSenders => new_senders.is_some(),
             Content::BytesOfSenders | Content::Other => false,
         };
+    }
+}
+
+/// The flows state how fast new accounts come, so the tables' levels follow from their lifetimes.
+fn add_new_accounts(limits: &mut [SizedLimit], scenario: &Scenario) {
+    let load = Load::of(scenario);
+    let flows = load.new_senders();
+    let from_s = Lengths::of(&load).whole_ms() / 1e3;
+    let until_s = flows.iter().map(|flow| flow.lifetime_s).fold(0.0, f64::max);
+    let Some(table) = sender_table(limits).filter(|_| until_s > from_s) else { return };
+    let rise = |limit: &SizedLimit, rate: fn(&NewSenders) -> f64| {
+        let added: f64 = flows.iter().map(|flow| rate(flow) * (flow.lifetime_s - from_s).max(0.0)).sum();
+        // The rate is given, and so has no error of sampling.
+        Rise {
+            from_s,
+            until_s,
+            level: limit.measured as f64,
+            per_s: added / (until_s - from_s),
+            samples: u64::MAX,
+        }
+    };
+    let entries = rise(table, |flow| flow.per_s);
+    let highest_entries = table.highest;
+    let floor =
+        find(limits, FLOOR).map(|floor| (rise(floor, |flow| flow.on_connection_per_s), floor.present));
+    for limit in limits {
+        let rise = match (limit.path, limit.facts.content, floor) {
+            (FLOOR, _, Some((on_connection, _))) => on_connection,
+            // Each connection puts into the pool what exceeds its floor.
+            (POOL, _, Some((on_connection, Some(floor)))) => {
+                let connections = entries.per_s / on_connection.per_s;
+                let above_floors = connections * (on_connection.level - floor as f64);
+                Rise {
+                    level: if limit.measured > 0 { limit.measured as f64 } else { above_floors.min(0.0) },
+                    ..entries
+                }
+            }
+            (_, Content::Senders, _) => entries,
+            // A store stops growing with its table.
+            (_, Content::BytesOfSenders, _) => Rise {
+                until_s: entries.time_of(highest_entries).min(until_s),
+                level: limit.measured as f64,
+                per_s: entries.per_s * limit.measured as f64 / entries.level.max(1.0),
+                ..entries
+            },
+            _ => continue,
+        };
+        limit.rise = Some(rise).filter(|rise| rise.level_at(rise.until_s) > limit.measured);
     }
 }
 

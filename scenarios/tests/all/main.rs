@@ -27,6 +27,7 @@ mod flows;
 mod full_disk;
 mod glossary;
 mod golden;
+mod groups;
 mod guarantees;
 mod guard_journal;
 mod guard_scenarios;

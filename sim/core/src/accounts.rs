@@ -67,7 +67,7 @@ pub fn account(seed: u64, node: NodeId) -> Did {
     key_pair(seed, node, 0).public().did()
 }
 
-/// One of the accounts with which a node signs. It has extra ones if it stands for several senders of a log.
+/// One of the accounts with which a node signs. It has extra ones if it stands for several senders of a log or a flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SigningAccount {
     pub node: NodeId,

@@ -1,5 +1,21 @@
 //! Formats numbers, times and names consistently for all output.
 
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+/// The one stored copy of a name. Ids must be `'static`, so each distinct name is leaked once.
+#[doc(hidden)]
+pub fn interned(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = names.get(name) {
+        return known;
+    }
+    let name = name.to_owned().leak();
+    names.insert(name);
+    name
+}
+
 /// Formats a number with thousands separators: `12,345`.
 pub fn count(number: u64) -> String {
     match number {

@@ -1,6 +1,7 @@
 //! The [`Cycle`]s of streams.
 
-use super::model::lifespan::RELAY_INBOX_MAX_MS;
+use super::model::lifespan::{RELAY_INBOX_MAX_MS, spent_after_expiry_ms};
+use super::workload::steady::CLASS;
 use crate::keys::{CONFIG, MAIL, RELAYS};
 use groundhog_core::plan::cycles::{Cycle, Load, Reach};
 use groundhog_core::plan::keys::TRAFFIC;
@@ -9,6 +10,18 @@ use groundhog_engine::streams::slots::SlotLimits;
 /// The metrics that grow with the number of streams.
 const TABLE_METRICS: &[&str] =
     &["fullest-table", "busiest-connection", "shared-pool", "busiest-store", "footprint", "recovery"];
+
+/// Those, and the bytes of the streams' records.
+const TURNOVER_METRICS: &[&str] = &[
+    "fullest-table",
+    "sender-table",
+    "busiest-connection",
+    "shared-pool",
+    "largest-store",
+    "disk-space",
+    "footprint",
+    "recovery",
+];
 
 /// A record grows until its replay window has this many digests.
 const WINDOW_DIGESTS: f64 = 32.0;
@@ -27,6 +40,8 @@ pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     }
     if load.rate_per_s > 0.0 {
         cycles.extend([load.lease_renewal(&CONFIG.lease_length), stream_table(load), replay_windows(load)]);
+        let idle_s = stream_lifetime_s(load);
+        cycles.extend(load.account_turnover(TURNOVER_METRICS, idle_s, may_fill(load, idle_s)));
         if load.value(&CONFIG.quota_messages_per_s) > 0.0 {
             cycles.push(quota(load));
         }
@@ -39,18 +54,23 @@ pub(super) fn retry_time_s(load: &Load<'_>) -> Option<f64> {
     (load.value(&MAIL.lifetime_ms) <= 0.0).then_some(0.0)
 }
 
+/// How long a stream of the flow lasts after its last message.
+fn stream_lifetime_s(load: &Load<'_>) -> f64 {
+    let after_expiry_ms = spent_after_expiry_ms(load.class().unwrap_or(CLASS));
+    (load.value(&CONFIG.transaction_lifetime_ms) + after_expiry_ms as f64) / 1e3
+}
+
 fn stream_table(load: &Load<'_>) -> Cycle {
-    let limits = [&CONFIG.stream_capacity, &CONFIG.quota_records];
-    let may_fill =
-        limits.iter().any(|limit| load.receiver_senders() > load.lowest(limit)) || may_fill_slot(load);
-    // Steady traffic has the class `application`, whose streams retire only after their mail would have expired.
+    let may_fill = may_fill(load, 0.0) || load.receiver_senders() > load.lowest(&CONFIG.quota_records);
+    // A run must outlast the longest lifetime of any class, which is that of mail.
     let retirement_ms = load.value(&CONFIG.transaction_lifetime_ms) + RELAY_INBOX_MAX_MS as f64;
     load.sender_table(TABLE_METRICS, retirement_ms / 1e3, may_fill)
 }
 
-/// Whether a connection can bring more streams than its floor and the pool admit.
-fn may_fill_slot(load: &Load<'_>) -> bool {
-    let streams = load.receiver_senders();
+/// Whether the senders, with those that were replaced within `idle_s`, can exceed the table, or the floor of a
+/// connection and the pool.
+fn may_fill(load: &Load<'_>, idle_s: f64) -> bool {
+    let streams = load.remembered_senders(idle_s);
     let floor = load.lowest(&CONFIG.slot_floor);
     // A flood can take the whole pool.
     let pool = if load.is_flooded() { 0.0 } else { load.lowest(&CONFIG.slot_pool) };
@@ -58,12 +78,13 @@ fn may_fill_slot(load: &Load<'_>) -> bool {
         0.0 => SlotLimits::for_successors(load.lowest(&CONFIG.successors) as u8).slots.into(),
         slots => slots,
     };
-    let flows = load.scenario().flows.len() as f64;
+    let on_connection = load.connection_senders(idle_s);
     // The senders of listed flows are among the scenario's nodes, and others are added to them.
-    let peers = f64::from(load.scenario().nodes) + if flows > 0.0 { 0.0 } else { load.senders() };
-    let shares_slots = load.value(&RELAYS.relays) > 0.0 || peers > slots;
-    let streams_of_slot = if shares_slots { streams } else { flows.max(1.0) };
-    streams_of_slot > floor && streams - floor > pool
+    let peers = f64::from(load.scenario().nodes) + if on_connection.is_some() { 0.0 } else { load.senders() };
+    let has_listed_links = !load.scenario().network.links.is_empty();
+    let shares_slots = load.value(&RELAYS.relays) > 0.0 || (peers > slots && !has_listed_links);
+    let streams_of_slot = if shares_slots { streams } else { on_connection.unwrap_or(1.0) };
+    streams > load.lowest(&CONFIG.stream_capacity) || (streams_of_slot > floor && streams - floor > pool)
 }
 
 fn replay_windows(load: &Load<'_>) -> Cycle {

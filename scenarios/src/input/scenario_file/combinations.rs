@@ -24,18 +24,17 @@ pub(super) fn check_combinations(
         let (_, max) = scenario.distribution(key).bounds();
         u64::try_from(max).unwrap_or(0)
     };
-    let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
 
     // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
     // If a setting changes the number of nodes, `for_nodes` scales the hubs in proportion.
     let hubs = scenario.for_nodes(max_value(LINKS.hubs.path));
     if hubs > u64::from(scenario.nodes) {
         let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
-        reject_if_set(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
+        reader.reject(LINKS.hubs.path, format!("{message} {hubs} and {}", scenario.nodes))?;
     }
     if !scenario.script.has_sends() && !keys.iter().any(|key| max_value(key.path) > 0 && key.sends) {
         let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
-        reject_if_set(LOAD.bursts.path, message.to_owned())?;
+        reader.reject(LOAD.bursts.path, message.to_owned())?;
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
 //! Splits a list of tables, such as the script, into its entries, and applies settings such as `script.4.down_us`.
+//! A setting can also give the `name` of an entry in place of its index.
 
 use super::reader::{Assignment, Reader, ScenarioError, Value};
 
@@ -38,7 +39,11 @@ impl EntryList {
             }
             let count = entries.len();
             let (index, field) = self.index_and_field(&assignment);
-            match index.parse::<usize>() {
+            let has_name = |entry: &EntrySource<'_>| {
+                let name = entry.assignments.iter().rfind(|given| self.field_name(given) == "name");
+                name.is_some_and(|name| name.value.get_ref().as_str() == Some(index))
+            };
+            match index.parse::<usize>().or_else(|error| entries.iter().position(has_name).ok_or(error)) {
                 Ok(index) if index < count && !field.is_empty() => {
                     entries[index].assignments.push(assignment)
                 }

@@ -1,18 +1,19 @@
 //! Reads `traffic.flows`, and settings such as `traffic.flows.2.bytes`.
 
 use super::entry_list::{EntryList, EntrySource};
-use super::reader::{Reader, ScenarioError, Value, ValueError, ValueResult, suggestion};
-use super::values::{distribution, invalid, keyword, text_of};
+use super::groups::NAME_RULE;
+use super::reader::{Reader, ScenarioError, Value, ValueResult, suggestion};
+use super::values::{distribution, invalid, keyword, node_names, string};
 use crate::input::streams_keys;
 use crate::words::spelling::nearest;
 use groundhog_core::plan::keys::TRAFFIC;
 use groundhog_core::plan::keys::program::LOAD;
 use groundhog_core::plan::script::NodeName;
 use groundhog_core::plan::traffic::{FLOW_KEYS, Flow, has_traffic_section, is_used};
+use groundhog_core::words::interned;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Protected;
-use toml::de::DeValue;
 
 const LIST: EntryList = EntryList { path: "traffic.flows", first_field: "from" };
 
@@ -62,13 +63,19 @@ impl<'a> FlowSource<'a> {
         let senders = [TRAFFIC.senders.path, streams_keys::RELAYS, streams_keys::NEWCOMERS]
             .map(|path| (path, "leave it out"));
         for (path, remedy) in amounts.into_iter().chain(senders) {
-            reader
-                .error_at(path, format!("traffic.flows replaces this key; {remedy}"))
-                .map_or(Ok(()), Err)?;
+            reader.reject(path, format!("traffic.flows replaces this key; {remedy}"))?;
         }
-        let flows = entries.iter().enumerate().map(|(index, entry)| read(reader, index, entry, scenario));
-        Flow::add_all(flows.collect::<Result<_, _>>()?, scenario);
-        Ok(())
+        let error =
+            |index: usize, message| ScenarioError { location: entries[index].location.clone(), message };
+        let mut flows: Vec<Flow> = Vec::new();
+        for (index, entry) in entries.iter().enumerate() {
+            let flow = read(reader, index, entry, scenario)?;
+            if flows.iter().any(|earlier| earlier.name == flow.name) {
+                return Err(error(index, format!("an earlier flow has the name `{}` too", flow.name)));
+            }
+            flows.push(flow);
+        }
+        Flow::add_all(flows, scenario).map_err(|(index, message)| error(index, message))
     }
 }
 
@@ -80,13 +87,14 @@ fn read(
     scenario: &mut Scenario,
 ) -> Result<Flow, ScenarioError> {
     let rates = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s].map(|key| Flow::key(index, key).path);
-    let mut flow = Flow::default();
+    let mut flow = Flow::named(interned(&index.to_string()));
     for assignment in &entry.assignments {
-        if assignment.is_setting && rates.contains(&assignment.key.as_str()) {
+        let field = LIST.field_name(assignment);
+        if assignment.is_setting && ["rate_per_s", "sender_rate_per_s"].contains(&field) {
             // A setting replaces the rate in either form.
             scenario.draws.retain(|path, _| !rates.contains(path));
         }
-        assign(LIST.field_name(assignment), &assignment.value, index, &mut flow, scenario)
+        assign(field, &assignment.value, index, &mut flow, scenario)
             .map_err(|error| reader.error(assignment, error.offset, error.message))?;
     }
     let rate_count = rates.iter().filter(|path| scenario.draws.contains_key(*path)).count();
@@ -95,7 +103,7 @@ fn read(
     } else if rate_count != 1 {
         Err("a flow needs either `rate_per_s` or `sender_rate_per_s`".to_owned())
     } else {
-        flow.check(scenario)
+        Ok(())
     };
     checked.map(|()| flow).map_err(|message| ScenarioError { location: entry.location.clone(), message })
 }
@@ -109,8 +117,23 @@ fn assign(
 ) -> ValueResult<()> {
     let numbers = FLOW_KEYS.map(|key| key.path.trim_start_matches("traffic."));
     match field {
-        "from" => flow.from = node_names(value)?,
-        "to" => flow.to = node_names(value)?,
+        "name" if NodeName::is_valid_name(&string(value)?) => flow.name = interned(&string(value)?),
+        "name" => return invalid(value, NAME_RULE.to_owned()),
+        "from" => flow.from = node_names(value, scenario)?,
+        "to" => flow.to = node_names(value, scenario)?,
+        "via" if scenario.protection.id() == "streams" => flow.via = node_names(value, scenario)?,
+        "via" => {
+            return invalid(
+                value,
+                format!("{} has no relays; send to a linked node", scenario.protection.id()),
+            );
+        }
+        "accounts" | "new_accounts_per_s" if !scenario.protection.has_extra_accounts() => {
+            return invalid(
+                value,
+                format!("a node of {} has one account; add nodes", scenario.protection.id()),
+            );
+        }
         "class" if scenario.protection.id() == "streams" => {
             flow.class = Some(keyword(value, &Class::ALL.map(|class| (class.id(), class)))?);
         }
@@ -122,22 +145,10 @@ fn assign(
             scenario.draws.insert(key.path, distribution(value, key)?);
         }
         _ => {
-            let fields = [&["from", "to", "class"][..], &numbers].concat();
+            let fields = [&["name", "from", "via", "to", "class"][..], &numbers].concat();
             let near = suggestion(nearest(field, fields.iter().copied()));
             return invalid(value, format!("no such field; a flow has {}{near}", fields.join(", ")));
         }
     }
     Ok(())
-}
-
-fn node_names(value: &Value<'_>) -> ValueResult<Vec<NodeName>> {
-    let name = |value: &Value<'_>| {
-        let text = text_of(value);
-        let message = format!("expected {}, found {text}", NodeName::FIXED_SYNTAX);
-        NodeName::parse_fixed(&text).ok_or(ValueError { offset: value.span().start, message })
-    };
-    match value.get_ref() {
-        DeValue::Array(items) => items.iter().map(name).collect(),
-        _ => Ok(vec![name(value)?]),
-    }
 }

@@ -7,6 +7,8 @@
 mod combinations;
 mod entry_list;
 mod flows;
+mod groups;
+mod links;
 mod log;
 pub mod profile;
 pub mod question;
@@ -21,6 +23,7 @@ pub use reader::{ScenarioError, Setting};
 
 use crate::process::registration::documented_protections;
 use combinations::{check_combinations, has_unscripted_load, replace_traffic_amount};
+use groundhog_core::plan::groups::Network;
 use groundhog_core::plan::notation::Notation;
 use groundhog_core::plan::series;
 use groundhog_core::quantity::Unit;
@@ -68,7 +71,7 @@ pub fn top_level_keys() -> [(&'static str, &'static str, String); 11] {
         ("protection", "The replay protection that the nodes run.", one_of(&protections)),
         (
             "nodes",
-            "Number of nodes. If you change it with --set, the numbers of bursts, faults and replays are scaled in proportion, even those that you also give with --set.",
+            "Number of nodes, unless [groups] make them up. If you change it with --set, the numbers of bursts, faults and replays are scaled in proportion, even those that you also give with --set.",
             range(NODES),
         ),
         (
@@ -128,7 +131,10 @@ pub fn read_among(
     // number, so read that before a setting overrides it.
     let nodes_in_file = reader.read("nodes", integer_in(NODES))?;
     reader.apply_settings(settings);
-    let script = script::ScriptSource::take(&mut reader, protection)?;
+    let groups = groups::GroupsSource::take(&mut reader, protection)?;
+    let network = Network { groups: groups.groups(&reader)?, links: Vec::new() };
+    let links = links::LinkSource::take(&mut reader)?;
+    let script = script::ScriptSource::take(&mut reader, protection, &network.group_names())?;
     let flows = flows::FlowSource::take(&mut reader, protection)?;
     reader.reject_unknown_keys()?;
     if read_protection(&reader, available)?.is_some_and(|selected| selected.id() != protection.id()) {
@@ -137,9 +143,15 @@ pub fn read_among(
     }
     let requirements = FileRequirements::read(&reader)?;
 
-    let mut scenario = read_top_level(&reader, protection, nodes_in_file)?;
+    let nodes = match groups.nodes(&reader, &network.groups)? {
+        Some(nodes) => nodes,
+        None => reader.required("nodes", integer_in(NODES))?,
+    };
+    let mut scenario = Scenario { network, ..read_top_level(&reader, protection, nodes, nodes_in_file)? };
     read_section_keys(&reader, &keys.section_keys, &mut scenario)?;
     profile::apply(&reader, file, settings, &mut scenario)?;
+    groups.apply(&reader, file, &mut scenario)?;
+    links.apply(&reader, file, &mut scenario)?;
     read_ceilings(&reader, &keys.ceilings, &mut scenario)?;
     read_thresholds(&reader, &keys.thresholds, &mut scenario)?;
 
@@ -205,9 +217,9 @@ fn check_format(reader: &Reader<'_>) -> Result<(), ScenarioError> {
 fn read_top_level(
     reader: &Reader<'_>,
     protection: Protected,
+    nodes: i64,
     nodes_in_file: Option<i64>,
 ) -> Result<Scenario, ScenarioError> {
-    let nodes = reader.required("nodes", integer_in(NODES))?;
     let (_, default_crypto) = CRYPTO[0];
     let crypto = |value: &Value<'_>| choice(value, |value| keyword(value, &CRYPTO));
     // External programs default to the lenient model: many databases never fsync their directory, which is
@@ -217,6 +229,7 @@ fn read_top_level(
     Ok(Scenario {
         script: Default::default(),
         flows: Vec::new(),
+        network: Network::default(),
         records_roles: false,
         is_fitting_implied: false,
         stalls: Default::default(),

@@ -1,9 +1,10 @@
 //! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
 
-use super::reader::{Reader, Value, ValueResult};
+use super::reader::{Assignment, Reader, Value, ValueResult};
 use super::values::{distribution, integer_in, invalid, quantity, string};
 use super::{FORMAT, ScenarioError, Setting};
 use crate::words::spelling::nearest;
+use groundhog_core::plan::groups::Group;
 use groundhog_core::plan::keys::{MACHINES, MachineKeys};
 use groundhog_core::plan::notation::Notation;
 use groundhog_core::plan::stalls::{MAX_STALLS, MIN_GAP_US, Stalls};
@@ -54,13 +55,47 @@ pub(super) fn apply(
         let path = Path::new(file).with_file_name(&name);
         load(&name, &path).map_err(|message| reader.error_at(KEY, message).expect("the key was read"))?
     };
-    let in_machines = |key: &&Key| key.path.split('.').next() == Some(MachineKeys::SECTION.name);
-    let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
     let is_overridden = |key: &str| if from_command_line { is_set(key) } else { reader.has(key) };
-    let Profile { draws, stalls } = parse(&name, &text, &keys)?;
+    let Profile { draws, stalls } = parse(&name, &text, &machine_keys(scenario))?;
     scenario.draws.extend(draws.into_iter().filter(|(key, _)| !is_overridden(key)));
     if let Some(stalls) = stalls.filter(|_| !is_overridden(MACHINES.stalls_us.path)) {
         scenario.stalls = stalls;
+    }
+    Ok(())
+}
+
+fn machine_keys(scenario: &Scenario) -> Vec<&'static Key> {
+    let in_machines = |key: &&Key| key.path.split('.').next() == Some(MachineKeys::SECTION.name);
+    scenario.protection.vocabulary().keys().filter(in_machines).collect()
+}
+
+/// Gives a group the profile that `selection` names, in place of the scenario's. The keys of `[machines]` still
+/// override it.
+pub(super) fn apply_to_group(
+    reader: &Reader<'_>,
+    file: &str,
+    selection: &Assignment<'_>,
+    group: &mut Group,
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let error = |message| reader.error(selection, selection.key_offset, message);
+    let name = reader.convert(selection, string)?;
+    let path = if selection.is_setting { name.clone().into() } else { Path::new(file).with_file_name(&name) };
+    let keys = machine_keys(scenario);
+    let Profile { draws, stalls } = parse(&name, &load(&name, &path).map_err(error)?, &keys)?;
+    group.stalls = Some(reader.read(MACHINES.stalls_us.path, read_stalls)?.or(stalls).unwrap_or_default());
+    for key in keys.into_iter().filter(|key| key.notation != Notation::Text) {
+        let given = reader.read(key.path, |value| distribution(value, key))?;
+        let of_profile = draws.iter().find(|(path, _)| *path == key.path).map(|(_, draw)| draw.clone());
+        if Group::shared_keys().any(|shared| shared.path == key.path) {
+            let draw = given.or(of_profile).unwrap_or(Draw::Fixed(key.default));
+            scenario.draws.insert(group.key(key).path, draw);
+        } else if given.is_none() && of_profile.is_some_and(|draw| draw != scenario.distribution(key)) {
+            return Err(error(format!(
+                "`{name}` sets {}, which all groups share; set it in [machines]",
+                key.path
+            )));
+        }
     }
     Ok(())
 }
@@ -116,7 +151,7 @@ fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Profile, ScenarioError
     Ok(Profile { draws: distributions, stalls })
 }
 
-fn read_stalls(value: &Value<'_>) -> ValueResult<Stalls> {
+pub(super) fn read_stalls(value: &Value<'_>) -> ValueResult<Stalls> {
     const MAX_US: i64 = 60_000_000;
     let expected =
         || format!("expected a list of up to {MAX_STALLS} pairs, such as [[250000, 8000], [40000, 3000]]");

@@ -5,7 +5,7 @@
 
 use crate::words::spelling::nearest;
 use groundhog_core::plan::keys::TRAFFIC;
-use groundhog_core::plan::script;
+use groundhog_core::plan::{groups, script};
 use groundhog_sim::protections;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -122,7 +122,11 @@ impl<'a> Reader<'a> {
     }
 
     fn is_known(&self, assignment: &Assignment<'_>) -> bool {
-        self.known.contains(&assignment.key.as_str())
+        self.knows(&assignment.key)
+    }
+
+    pub fn knows(&self, key: &str) -> bool {
+        self.known.contains(&key)
     }
 
     /// Adds settings, which override the file. Like the file, they may use the old name of a renamed section.
@@ -190,6 +194,14 @@ impl<'a> Reader<'a> {
         let is_list = first_item.is_some_and(DeValue::is_table);
         let is_flow =
             first_item.is_some_and(|item| item.get("from").is_some() && item.get("at_us").is_none());
+        let is_link = is_flow
+            && first_item.is_some_and(|item| {
+                ["rate_per_s", "sender_rate_per_s"].iter().all(|rate| item.get(*rate).is_none())
+            });
+        if is_link && section == "links" {
+            let message = format!("no such key{}", suggestion(Some(groups::BETWEEN)));
+            return Err(self.error(assignment, assignment.key_offset, message));
+        }
         if is_flow && self.known.contains(&TRAFFIC.flows.path) {
             let message = format!("no such key{}", suggestion(Some(TRAFFIC.flows.path)));
             return Err(self.error(assignment, assignment.key_offset, message));
@@ -208,7 +220,10 @@ impl<'a> Reader<'a> {
                 let ids = self.known.iter().filter_map(|key| key.strip_prefix("deviations."));
                 ("tolerated deviation", nearest(id, ids))
             }
-            None => ("key", nearest(&assignment.key, self.known.iter().copied().chain(self.sections()))),
+            None => {
+                let names = self.known.iter().copied().chain(self.sections()).chain([groups::SECTION]);
+                ("key", nearest(&assignment.key, names))
+            }
         };
         Err(self.error(assignment, assignment.key_offset, format!("no such {kind}{}", suggestion(near))))
     }
@@ -234,10 +249,29 @@ impl<'a> Reader<'a> {
 
     /// The converted value of a key, or `None` if the key is not set.
     pub fn read<T>(&self, key: &str, convert: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<Option<T>> {
-        let Some(assignment) = self.find(key) else { return Ok(None) };
-        convert(&assignment.value)
-            .map(Some)
-            .map_err(|error| self.error(assignment, error.offset, error.message))
+        self.find(key).map(|assignment| self.convert(assignment, convert)).transpose()
+    }
+
+    pub fn convert<T>(
+        &self,
+        assignment: &Assignment<'_>,
+        convert: impl Fn(&Value<'_>) -> ValueResult<T>,
+    ) -> Result<T> {
+        convert(&assignment.value).map_err(|error| self.error(assignment, error.offset, error.message))
+    }
+
+    /// Fails if the key is set.
+    pub fn reject(&self, key: &str, message: String) -> Result<()> {
+        self.error_at(key, message).map_or(Ok(()), Err)
+    }
+
+    /// Fails if a setting gives the key.
+    pub fn reject_setting(&self, key: &str, message: String) -> Result<()> {
+        if self.find(key).is_some_and(|assignment| assignment.is_setting) {
+            self.reject(key, message)
+        } else {
+            Ok(())
+        }
     }
 
     /// The value of a required key.

@@ -39,7 +39,7 @@ pub(super) struct ScriptSource {
 
 impl ScriptSource {
     /// Reads the script, and removes its assignments from `reader`.
-    pub fn take(reader: &mut Reader<'_>, protection: Protected) -> Result<Self> {
+    pub fn take(reader: &mut Reader<'_>, protection: Protected, groups: &[&str]) -> Result<Self> {
         let mut source = Self::default();
         if !script::is_available(protection) {
             return Ok(source);
@@ -47,7 +47,7 @@ impl ScriptSource {
         let mut listed_nodes = 0;
         for (index, entry) in LIST.take(reader)?.into_iter().enumerate() {
             let kind = entry.read_kind(reader, protection)?;
-            let parsed = entry.read_fields(reader, index, kind)?;
+            let parsed = entry.read_fields(reader, groups, index, kind)?;
             listed_nodes += parsed.nodes.values().map(Vec::len).sum::<usize>();
             if listed_nodes > MAX_LISTED_NODES {
                 let message =
@@ -109,6 +109,7 @@ impl EntrySource<'_> {
     fn read_fields(
         &self,
         reader: &Reader<'_>,
+        groups: &[&str],
         index: usize,
         kind: &'static EntryKind,
     ) -> Result<ScriptEntry> {
@@ -117,7 +118,7 @@ impl EntrySource<'_> {
         for assignment in
             self.assignments.iter().filter(|assignment| LIST.field_name(assignment) != KIND_FIELD)
         {
-            assign(reader, index, assignment, &mut entry, &mut errors);
+            assign(reader, groups, index, assignment, &mut entry, &mut errors);
             if errors.len() >= MAX_ENTRY_ERRORS {
                 break;
             }
@@ -135,6 +136,7 @@ impl EntrySource<'_> {
 
 fn assign(
     reader: &Reader<'_>,
+    groups: &[&str],
     index: usize,
     assignment: &Assignment<'_>,
     entry: &mut ScriptEntry,
@@ -148,16 +150,17 @@ fn assign(
         // An invalid field is stored as empty, so that it is not also reported as missing.
         let report = |error: ValueError| errors.push(reader.error(assignment, error.offset, error.message));
         if field.values == FieldType::Node {
-            entry
-                .nodes
-                .insert(&field.name, read_nodes(&assignment.value).map_err(report).unwrap_or_default());
+            entry.nodes.insert(
+                &field.name,
+                read_nodes(&assignment.value, groups).map_err(report).unwrap_or_default(),
+            );
         } else {
             let values = read_values(&assignment.value, field, index);
             entry.values.insert(&field.name, values.map_err(report).unwrap_or_default());
         }
     } else if is_struct && assignment.value.get_ref().is_table() {
         for inner in children(assignment) {
-            assign(reader, index, &inner, entry, errors);
+            assign(reader, groups, index, &inner, entry, errors);
         }
     } else {
         let near = suggestion(meant_field(name, &names));
@@ -183,20 +186,20 @@ fn is_range(value: &Value<'_>) -> bool {
     ["min", "max"].iter().any(|bound| value.get_ref().get(*bound).is_some())
 }
 
-fn read_nodes(value: &Value<'_>) -> ValueResult<Vec<NodeChoice>> {
+fn read_nodes(value: &Value<'_>, groups: &[&str]) -> ValueResult<Vec<NodeChoice>> {
     match value.get_ref() {
         DeValue::Array(items) if items.is_empty() => invalid(value, "expected at least one node".to_owned()),
-        DeValue::Array(items) => items.iter().map(read_node_choice).collect(),
-        _ => Ok(vec![read_node_choice(value)?]),
+        DeValue::Array(items) => items.iter().map(|item| read_node_choice(item, groups)).collect(),
+        _ => Ok(vec![read_node_choice(value, groups)?]),
     }
 }
 
-fn read_node_choice(value: &Value<'_>) -> ValueResult<NodeChoice> {
+fn read_node_choice(value: &Value<'_>, groups: &[&str]) -> ValueResult<NodeChoice> {
     if is_range(value) {
         let (min, max) = distribution(value, &NODE_NUMBER)?.bounds();
         return Ok(NodeChoice::Between(min as u16, max as u16));
     }
-    let names = choice(value, node)?;
+    let names = choice(value, |value| node(value, groups))?;
     Ok(if let [(only, _)] = names[..] { NodeChoice::Named(only) } else { NodeChoice::OneOf(names) })
 }
 
@@ -225,11 +228,14 @@ fn read_value(value: &Value<'_>, field: &Field, index: usize) -> ValueResult<Dra
     Ok(if let [(only, _)] = choices[..] { Draw::Fixed(only) } else { Draw::OneOf(choices) })
 }
 
-fn node(value: &Value<'_>) -> ValueResult<NodeName> {
+fn node(value: &Value<'_>, groups: &[&str]) -> ValueResult<NodeName> {
     let text = text_of(value);
-    match NodeName::parse(&text) {
+    match NodeName::parse(&text).filter(|name| name.is_among(groups)) {
         Some(name) => Ok(name),
-        None => invalid(value, format!("expected {}, found {text}", NodeName::SYNTAX)),
+        None => {
+            let fixed = NodeName::fixed_syntax(groups).replace(" or ", ", ");
+            invalid(value, format!("expected {fixed}, {}, found {text}", NodeName::OF_SCRIPTS))
+        }
     }
 }
 

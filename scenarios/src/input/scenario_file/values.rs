@@ -6,8 +6,9 @@
 use super::reader::{Value, ValueError, ValueResult, suggestion};
 use crate::words::spelling::nearest;
 use groundhog_core::plan::notation::Notation;
+use groundhog_core::plan::script::NodeName;
 use groundhog_core::quantity::{QuantityError, Unit};
-use groundhog_sim::plan::{Draw, Key};
+use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};
 
@@ -198,4 +199,20 @@ fn reject_other_keys(table: &DeTable<'_>, names: &[&str]) -> ValueResult<()> {
 pub fn text_of(value: &Value<'_>) -> String {
     let flag = value.get_ref().as_bool().map(|flag| flag.to_string());
     flag.or_else(|| numeric_text(value)).unwrap_or_else(|| value.get_ref().type_str().to_owned())
+}
+
+/// Reads a node or a group of a scenario, or a list of them.
+pub fn node_names(value: &Value<'_>, scenario: &Scenario) -> ValueResult<Vec<NodeName>> {
+    let groups = scenario.network.group_names();
+    let name = |value: &Value<'_>| {
+        let text = text_of(value);
+        match NodeName::parse_fixed(&text).filter(|name| name.is_among(&groups)) {
+            Some(name) => Ok(name),
+            None => invalid(value, format!("expected {}, found {text}", NodeName::fixed_syntax(&groups))),
+        }
+    };
+    match value.get_ref() {
+        DeValue::Array(items) => items.iter().map(name).collect(),
+        _ => Ok(vec![name(value)?]),
+    }
 }

@@ -3,18 +3,21 @@
 //! Each figure becomes one or more [`Metric`]s, such as `losses.partition`. The names are derived from its id
 //! and its [`Shape`], so the figures of a third-party protection become metrics too.
 
-use super::{Aggregate, BY_EXPERIMENT, Measurement, Metric, Metrics, ScopeFacts, metric_name};
+use super::{Aggregate, BY_EXPERIMENT, FlowLoad, Measurement, Metric, Metrics, ScopeFacts, metric_name};
 use crate::requirements::scope::{Quantity, ScopedTotal};
 use groundhog_core::metrics::capacity::{RECOVERY, UTILISATION};
 use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
-use groundhog_core::metrics::readings::{Readings, Throughput};
+use groundhog_core::metrics::readings::{FlowResult, Readings, Throughput};
 use groundhog_core::outcome::account::{Loss, Period, Share};
 use groundhog_core::outcome::measurements::Estimate;
 use groundhog_core::plan::traffic::log::SENDING_NODES;
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, CellValue, Shape, add_row};
-use groundhog_sim::metrics::{BACKLOG, MAIL_CLASS, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
+use groundhog_sim::metrics::{
+    BACKLOG, FLOW_DELIVERED, FLOW_LATENCY, FLOW_OFFERED, MAIL_CLASS, REFUSED_MESSAGES, SETTING,
+    STEADY_LATENCY, THROUGHPUT,
+};
 use std::collections::BTreeMap;
 
 /// Without overload, this share of the messages of a period may still be queued at its end.
@@ -69,7 +72,8 @@ impl Metrics {
                 .map(|(kind, times)| (*kind, *times > 0))
                 .collect(),
             footprint: measured.footprint.unwrap_or_default(),
-            by_node: measured.by_node.clone(),
+            network: measured.network.clone(),
+            flows: measured.flows().into_iter().map(flow_load).collect(),
             fault_sizes: measured.fault_sizes.observed(),
             shares_nodes: totals.adjustments().iter().any(|adjusted| adjusted.key == SENDING_NODES),
             adjustments: totals.setup.adjustments.clone(),
@@ -166,6 +170,8 @@ impl Metrics {
             match *id {
                 // `add_traffic` adds these under names such as `goodput` and `p99`.
                 THROUGHPUT | STEADY_LATENCY | REFUSED_MESSAGES => {}
+                // Requirements reach these through the scope `flow=`.
+                FLOW_OFFERED | FLOW_DELIVERED | FLOW_LATENCY => {}
                 // Settings only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
                 BACKLOG => self.add_figure(id, &total.figure.shape, period, totals),
@@ -353,6 +359,11 @@ impl Metrics {
             self.add(&format!("{id}.{column}"), period.cell(cell));
         }
     }
+}
+
+fn flow_load(FlowResult { name, offered, delivered, latency }: FlowResult<'_>) -> FlowLoad {
+    let undelivered_share = (offered - delivered) as f64 / offered.max(1) as f64;
+    FlowLoad { name, undelivered_share, mean_latency_ns: latency.mean() }
 }
 
 /// Labels that differ only in their punctuation share a metric.

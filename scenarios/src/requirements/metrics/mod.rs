@@ -11,7 +11,7 @@ use groundhog_core::metrics::effects::experiment::Removal;
 use groundhog_core::metrics::effects::summary::FaultEffect;
 use groundhog_core::metrics::readings::Footprint;
 use groundhog_core::outcome::account::{MessageAccount, Period};
-use groundhog_core::outcome::measurements::NodeLoads;
+use groundhog_core::outcome::measurements::NetworkUse;
 use groundhog_core::protection::limit::LimitRefusal;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::metrics::FOOTPRINT;
@@ -101,6 +101,14 @@ impl Measurement {
     }
 }
 
+/// How one flow fared in the measured time of all seeds.
+#[derive(Clone, Copy, Debug)]
+pub struct FlowLoad {
+    pub name: &'static str,
+    pub undelivered_share: f64,
+    pub mean_latency_ns: f64,
+}
+
 /// All metrics of one or more seeds of a scenario.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
@@ -125,12 +133,15 @@ pub struct Metrics {
     pub peak_backlog: u64,
     /// Whether a run ended because a requirement could no longer hold. The metrics then cover only a part of it.
     pub has_ended_early: bool,
+    /// Whether `size` has raised the gauges to the levels that they reach after the runs.
+    pub has_settled_levels: bool,
     /// The gauges that rose throughout the measured time in every run.
     pub rising: Vec<&'static str>,
     /// The kinds of fault and burst that the runs had, and whether each touched the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
     pub footprint: Footprint,
-    pub by_node: NodeLoads,
+    pub network: NetworkUse,
+    pub flows: Vec<FlowLoad>,
     /// How large the faults and bursts really were.
     pub fault_sizes: Vec<FaultSize>,
     /// By the id of its metrics, the traced cost of each kind of fault, and the result of its experiment.
@@ -146,6 +157,10 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    pub fn has_attackers(&self) -> bool {
+        self.iter().any(|(name, _)| name.starts_with("attackers."))
+    }
+
     pub fn measurement(&self, name: &str) -> Option<&Measurement> {
         self.by_name.get(name)
     }

@@ -6,7 +6,8 @@ use groundhog_sim::protection::Usage;
 use serde::Serialize;
 
 pub const HEADINGS: [&str; 6] = ["key", "present", "peak", "needed", "recommended", "engine"];
-pub const CSV_HEADINGS: [&str; 7] = ["key", "present", "peak", "needed", "recommended", "basis", "field"];
+pub const CSV_HEADINGS: [&str; 8] =
+    ["key", "present", "peak", "needed", "recommended", "basis", "field", "group"];
 
 const UNKNOWN: &str = "unknown";
 
@@ -27,6 +28,9 @@ pub enum Basis {
 pub struct Row {
     pub key: &'static str,
     pub field: Option<&'static str>,
+    /// The group that has the peak.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<&'static str>,
     pub present: Option<u64>,
     pub peak: u64,
     needed: u64,
@@ -66,6 +70,7 @@ impl Row {
         let mut row = Self {
             key: path,
             field: limit.facts.field,
+            group: limit.group,
             present,
             peak: limit.peak(),
             needed: limit.needed(),
@@ -114,6 +119,7 @@ impl Row {
             Basis::LowerBound => [format!(">={peak}"), UNKNOWN.to_owned()],
             Basis::Invented => [UNKNOWN.to_owned(), UNKNOWN.to_owned()],
         };
+        let peak = self.group.map_or_else(|| peak.clone(), |group| format!("{peak} in {group}"));
         let recommended = match self.missing_key {
             Some(_) if self.recommended == self.present => UNKNOWN.to_owned(),
             _ => limit(self.recommended),
@@ -128,7 +134,7 @@ impl Row {
         let mut cells = vec![self.key.to_owned()];
         cells.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
         cells.extend(serde_json::json!(self.basis).as_str().map(str::to_owned));
-        cells.push(self.field.unwrap_or_default().to_owned());
+        cells.extend([self.field, self.group].map(|name| name.unwrap_or_default().to_owned()));
         cells
     }
 }

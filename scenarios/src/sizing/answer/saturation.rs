@@ -2,13 +2,12 @@
 
 use super::Analysis;
 use crate::requirements::column::Unit;
-use crate::requirements::metrics::is_named;
+use crate::requirements::metrics::FlowLoad;
 use crate::sizing::bottleneck::fails_by_losses;
 use crate::sizing::confirmation::has_flat_traffic;
 use crate::sizing::experiment::assignments;
 use crate::sizing::search::Boundary;
 use crate::sizing::trials::Trial;
-use groundhog_core::outcome::measurements::ClassLoad;
 use groundhog_core::plan::keys::TRAFFIC;
 
 impl Analysis<'_> {
@@ -58,21 +57,17 @@ impl Analysis<'_> {
             .map(|(index, _)| index)
     }
 
-    /// A clause that names the class and the node with the most losses, or else with the highest mean latency.
+    /// A clause that names the flow with the most losses, or else with the highest mean latency.
     fn weakest(&self, trial: &Trial) -> Option<String> {
-        let is_overloaded = trial.metrics.is_overloaded;
-        let scopes =
+        let missed =
             self.missed_requirements(trial).map(|index| &self.checks[index].requirement.metric.scoped);
-        let missed_class =
-            scopes.flatten().find_map(|metric| metric.scope.class.as_ref()).filter(|_| !is_overloaded);
+        let scope =
+            missed.flatten().next().filter(|_| !trial.metrics.is_overloaded).map(|metric| &metric.scope);
         let is_losing = fails_by_losses(trial, self.checks);
-        let harm = |load: &ClassLoad| {
-            if is_losing { load.undelivered } else { load.latency_us / load.delivered.max(1) }
-        };
-        let loads = trial.metrics.by_node.messages.iter();
-        let candidates =
-            loads.filter(|((_, class), _)| missed_class.is_none_or(|missed| is_named(class, missed)));
-        let ((end, class), _) = candidates.max_by_key(|(_, load)| harm(load))?;
-        Some(format!("the {class} messages {end} give way first, and "))
+        let harm = |load: &FlowLoad| if is_losing { load.undelivered_share } else { load.mean_latency_ns };
+        let flows = trial.scenario.flows.iter().zip(&trial.metrics.flows);
+        let candidates = flows.filter(|(flow, _)| scope.is_none_or(|scope| scope.admits(flow)));
+        let (flow, _) = candidates.max_by(|(_, left), (_, right)| harm(left).total_cmp(&harm(right)))?;
+        Some(format!("the flow {} gives way first, and ", flow.name))
     }
 }

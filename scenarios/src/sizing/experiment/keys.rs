@@ -86,11 +86,9 @@ impl VariedKey {
     }
 }
 
-/// The largest value that a key can have, or 0 if the protection has no such key.
+/// The largest value that a key can have on any node or link, or 0 if the protection has no such key.
 pub fn max_value(scenario: &Scenario, path: &str) -> i64 {
-    let Some(key) = key_of(scenario, path) else { return 0 };
-    let (_, highest) = scenario.distribution(key).bounds();
-    highest
+    key_of(scenario, path).map_or(0, |key| scenario.highest_anywhere(key))
 }
 
 /// The value of a key that takes one of several words.
@@ -98,11 +96,22 @@ pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
     Some(key_of(scenario, path)?.format(max_value(scenario, path)))
 }
 
-/// The definition of a key, if the scenario's protection, script or flows have it.
+/// The definition of a key, if the scenario's protection, script, groups, links or flows have it.
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     let declared = scenario.protection.vocabulary().keys().find(|key| key.path == path);
-    let mut of_flows = (0..scenario.flows.len()).flat_map(|index| FLOW_KEYS.map(|key| Flow::key(index, key)));
-    declared.or_else(|| scenario.script.key(path)).or_else(|| of_flows.find(|key| key.path == path))
+    declared
+        .or_else(|| scenario.script.key(path))
+        .or_else(|| key_of_flow(scenario, path))
+        .or_else(|| scenario.network.keys().find(|key| key.path == path))
+}
+
+/// The path may give the flow's name or its index.
+fn key_of_flow(scenario: &Scenario, path: &str) -> Option<&'static Key> {
+    let (name, field) = path.strip_prefix("traffic.flows.")?.split_once('.')?;
+    let mut flows = scenario.flows.iter().enumerate();
+    let (index, _) = flows.find(|(index, flow)| flow.name == name || index.to_string() == name)?;
+    let shared = FLOW_KEYS.into_iter().find(|key| key.path.strip_prefix("traffic.") == Some(field))?;
+    Some(Flow::key(index, shared))
 }
 
 /// A duration without rounding, such as `1.285 s` or `3 d 10 h 30 min`.

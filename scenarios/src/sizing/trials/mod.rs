@@ -26,8 +26,8 @@ use crate::sizing::levels;
 use crate::sizing::search::{Finding, Phase, Reading, Support};
 use groundhog_core::metrics::capacity::UTILISATION;
 use groundhog_core::metrics::effects::summary::EFFECT_PREFIX;
-use groundhog_core::outcome::measurements::Bottleneck;
 use groundhog_core::outcome::measurements::Resource;
+use groundhog_core::outcome::measurements::{Bottleneck, Upgrade};
 use groundhog_core::plan::cycles::Load;
 use groundhog_core::plan::series::Series;
 use groundhog_core::plan::traffic;
@@ -98,14 +98,17 @@ impl Trial {
         self.stretch_factor.is_some()
     }
 
-    /// The resource of which more helps most, with the change that was tried.
-    pub fn best_change(&self) -> Option<(Resource, String)> {
+    /// The upgrade that helps most, with the change that was tried.
+    pub fn best_change(&self) -> Option<(Upgrade, String)> {
         let bottleneck = self.bottleneck.as_ref()?;
-        bottleneck.resource.map(|resource| (resource, bottleneck.change(resource)))
+        bottleneck.best.map(|upgrade| (upgrade, bottleneck.change(upgrade)))
     }
 
     pub fn is_bound_by_lanes(&self) -> bool {
-        matches!(self.best_change(), Some((Resource::LaneWindow | Resource::Latency, _)))
+        matches!(
+            self.best_change(),
+            Some((Upgrade { resource: Resource::LaneWindow | Resource::Latency, .. }, _))
+        )
     }
 
     /// The value to report for a metric. `None` if there was nothing to measure.

@@ -5,8 +5,9 @@
 //! until it is delivered, because a retry may still do that.
 
 use super::backlog::Backlog;
-use super::by_node::NodeMeter;
 use super::effects::FaultEffects;
+use super::flows::FlowMeter;
+use super::groups::GroupMeter;
 use super::journey::{Failure, Journey, Setback};
 use super::record::{MessageLog, MessageRecord};
 use super::series::MessageSeries;
@@ -53,7 +54,8 @@ pub struct Messages {
     completed: u64,
     /// The latency of the messages offered in the window, by class. Recorded only if there is a window.
     latency: BTreeMap<&'static str, Latency>,
-    pub(super) by_node: Option<NodeMeter>,
+    flows: FlowMeter,
+    pub(super) groups: Option<GroupMeter>,
     pub busy: BusyTimes,
     /// The stages of the messages offered in the window.
     pub(super) stages: Groups,
@@ -77,7 +79,8 @@ impl Messages {
             met_in_window: FxHashSet::default(),
             completed: 0,
             latency: BTreeMap::new(),
-            by_node: NodeMeter::new(&causes.plan),
+            flows: FlowMeter::new(&causes.plan),
+            groups: GroupMeter::new(&causes.plan),
             busy: BusyTimes::new(causes.plan.nodes.len()),
             stages: Groups::default(),
             series: MessageSeries::new(slices),
@@ -86,7 +89,7 @@ impl Messages {
         }
     }
 
-    fn is_measured(&self, at: SimTime) -> bool {
+    pub(super) fn is_measured(&self, at: SimTime) -> bool {
         self.period_at(at) == Period::Measured
     }
 
@@ -105,9 +108,16 @@ impl Messages {
 
     pub fn offer(&mut self, message: MessageId, trail: Trail, class: &'static str) {
         let Trail { offered_at, sender: from, receiver: to, .. } = trail;
+        let is_measured = self.is_measured(offered_at);
+        let flow = self.flows.flow_of(message).map(|flow| {
+            flow.offered += u64::from(is_measured);
+            flow.name
+        });
         if let Some(log) = &mut self.log {
+            let via = log.relay_of(message, &self.effects.causes.plan);
             let record = MessageRecord { message, from, to, class, offered_at, ..MessageRecord::default() };
-            *log.records.get_or_default(message) = MessageRecord { offered_class: class, ..record };
+            *log.records.get_or_default(message) =
+                MessageRecord { offered_class: class, flow, via, ..record };
         }
         self.undelivered.remove(message);
         self.undelivered.get_or_insert_with(message, || Journey::new(trail));
@@ -201,14 +211,8 @@ impl Messages {
         self.completed += completed;
         let is_measured = self.is_measured(trail.offered_at);
         let offered_class = class_of(trail.lane, lanes);
-        if let Some(by_node) = &mut self.by_node {
-            by_node.count(trail, offered_class, |load| {
-                load.completed += completed;
-                if is_measured {
-                    load.delivered += 1;
-                    load.latency_us += latency_ns / 1_000;
-                }
-            });
+        if let Some(groups) = &mut self.groups {
+            groups.group_of(trail.receiver).received += completed;
         }
         let stages = journey.stages_at(now, &self.busy);
         if is_measured {
@@ -221,6 +225,9 @@ impl Messages {
                 .entry(class.unwrap_or(offered_class))
                 .or_default()
                 .record(latency_ns, now.0 - sent_at.0);
+            if let Some(flow) = self.flows.flow_of(message) {
+                flow.latency.record(latency_ns, now.0 - sent_at.0);
+            }
             self.met_in_window.extend(&met);
         }
         if let Some(record) = self.record(message) {
@@ -282,8 +289,8 @@ impl Messages {
             *self.account.undelivered.entry(loss).or_default() += 1;
             if self.is_measured(trail.offered_at) {
                 self.met_in_window.extend(&met);
-                if let Some(by_node) = &mut self.by_node {
-                    by_node.count(trail, loss.class, |load| load.undelivered += 1);
+                if let Some(flow) = self.flows.flow_of(message) {
+                    flow.undelivered += 1;
                 }
             }
             if let Some(record) = self.log.as_mut().and_then(|log| log.records.get_mut(message)) {
@@ -354,6 +361,7 @@ impl Messages {
             let latency = Shape::Latency(std::mem::take(&mut self.latency).into_iter().collect());
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
+        figures.extend(self.flows.figures());
         figures.push(backlog_over_time);
         figures.extend(std::mem::take(&mut self.series).figures());
         figures

@@ -147,8 +147,8 @@ impl Meter {
             figures.insert(FOOTPRINT, footprint(memory_per_record, figures));
         }
         self.instrument.finish(figures);
-        if let Some(by_node) = messages.by_node.take() {
-            outcome.measurements.by_node = by_node.finish(figures);
+        if let Some(groups) = messages.groups.take() {
+            outcome.measurements.network = groups.finish(&messages.effects.causes.plan, figures);
         }
         let unseen = messages.effects.finish(idle_faults, outcome);
         // These are the limits that differ from production.
@@ -161,6 +161,12 @@ impl Meter {
 fn record_common_event(metrics: &mut Metrics, now: SimTime, event: &Event<'_>, intended_at: SimTime) {
     metrics.causes().event(now, event);
     follow_stages(metrics, now, event);
+    if let Event::FrameSent { from, to, .. } = *event
+        && metrics.messages.is_measured(now)
+        && let Some(groups) = &mut metrics.messages.groups
+    {
+        groups.count_frame(from, to);
+    }
     match *event {
         Event::Intended { message, node, to, lane } => {
             let class = class_of(lane, metrics.lanes);

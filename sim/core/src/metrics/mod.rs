@@ -8,13 +8,14 @@
 //! from the first message to the last.
 
 mod backlog;
-mod by_node;
 #[doc(hidden)]
 pub mod capacity;
 #[doc(hidden)]
 pub mod effects;
+mod flows;
 #[doc(hidden)]
 pub mod gauge;
+mod groups;
 #[doc(hidden)]
 pub mod journey;
 #[doc(hidden)]
@@ -94,6 +95,12 @@ pub const DEVICE_BACKLOG: &str = "device-backlog";
 pub const REFUSED_MESSAGES: &str = "refused-messages";
 /// Latency of the window's delivered messages. Only runs with `[traffic]` have it.
 pub const STEADY_LATENCY: &str = "steady-latency";
+/// Counts of the window's messages, by the name of their flow. Only runs with `traffic.flows` have it.
+pub const FLOW_OFFERED: &str = "flow-offered";
+/// Likewise, those that arrived at any time.
+pub const FLOW_DELIVERED: &str = "flow-delivered";
+/// Likewise, their latency.
+pub const FLOW_LATENCY: &str = "flow-latency";
 /// Time series of the messages `offered` and first `delivered`. Those that never arrived are counted at the time of their
 /// offer, as `refused`, `lost`, `in flight at the end` or `unsent`.
 pub const THROUGHPUT_OVER_TIME: &str = "throughput-over-time";
@@ -352,11 +359,11 @@ impl Metrics {
         }
     }
 
-    /// Keeps a reading for the trace and for the table of hubs, if the run has them.
+    /// Keeps a reading for the trace and for the table of groups, if the run has them.
     #[doc(hidden)]
     pub fn record_reading(&mut self, gauge: Gauge, node: Option<NodeId>, value: u64) {
-        if let Some((by_node, node)) = self.messages.by_node.as_mut().zip(node) {
-            by_node.read_gauge(gauge.id, node, value);
+        if let Some((groups, node)) = self.messages.groups.as_mut().zip(node) {
+            groups.read_gauge(gauge.id, node, value);
         }
         if let Some(log) = &mut self.messages.log {
             log.record_gauge(self.now, gauge, node, value);

@@ -27,6 +27,9 @@ pub struct Readings<'a> {
     pub latency: Option<&'a Latencies>,
     /// Of the measurement window. Only runs with steady traffic have it.
     pub steady_latency: Option<&'a Latencies>,
+    pub(super) flow_offered: Counts<'a>,
+    pub(super) flow_delivered: Counts<'a>,
+    pub flow_latency: Option<&'a Latencies>,
     /// The messages in flight at the end of the window.
     pub final_backlog: Option<u64>,
     pub peak_backlog: Option<u64>,
@@ -124,6 +127,16 @@ impl Throughput {
     }
 }
 
+/// The messages of one flow that were offered in the measurement window.
+#[derive(Clone, Copy)]
+pub struct FlowResult<'a> {
+    pub name: &'static str,
+    pub offered: u64,
+    pub delivered: u64,
+    /// Of the delivered ones, from their intended send time.
+    pub latency: &'a Histogram<u64>,
+}
+
 /// The peak of the fullest store.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Footprint {
@@ -172,6 +185,17 @@ pub struct TimeSeries<'a> {
 impl<'a> Readings<'a> {
     pub fn use_of(&self, gauge: Gauge) -> Option<LimitUse> {
         self.gauges.get(gauge.id()).copied()
+    }
+
+    /// In the order of the scenario.
+    pub fn flows(&self) -> Vec<FlowResult<'a>> {
+        let flow = |(name, latency): (&&'static str, &'a Latency)| FlowResult {
+            name,
+            offered: self.flow_offered.of(name),
+            delivered: self.flow_delivered.of(name),
+            latency: &latency.from_intended,
+        };
+        self.flow_latency.into_iter().flatten().map(flow).collect()
     }
 
     pub fn effect(&self, kind: &str) -> Option<&KindEffect<'a>> {

@@ -6,7 +6,8 @@ use super::journey::Failure;
 use crate::figures::Span;
 use crate::ledger::paged_map::PagedMap;
 use crate::ledger::spans::{PeriodId, Periods};
-use crate::units::{MessageId, NodeId, SimTime};
+use crate::plan::Plan;
+use crate::units::{ActionId, MessageId, NodeId, SimTime};
 use std::collections::BTreeMap;
 
 /// What became of one message.
@@ -16,6 +17,10 @@ pub struct MessageRecord {
     pub message: MessageId,
     pub from: NodeId,
     pub to: NodeId,
+    /// The relay through which its action sends it.
+    pub via: Option<NodeId>,
+    /// The name of its entry of `traffic.flows`.
+    pub flow: Option<&'static str>,
     /// [`MAIL_CLASS`](super::MAIL_CLASS) once carriers hold it.
     pub class: &'static str,
     /// The class in which it was sent.
@@ -55,9 +60,18 @@ pub struct MessageLog {
     /// By node and gauge id. Only a run with a timeline keeps them, and a third party's samples have no node.
     pub gauges: Option<BTreeMap<(Option<NodeId>, &'static str), GaugeTrack>>,
     pub(super) usual_latency_ns: u64,
+    /// `None` until the first message.
+    relays: Option<BTreeMap<ActionId, NodeId>>,
 }
 
 impl MessageLog {
+    pub(super) fn relay_of(&mut self, message: MessageId, plan: &Plan) -> Option<NodeId> {
+        let relays = self.relays.get_or_insert_with(|| {
+            plan.actions.iter().filter_map(|action| Some((action.id, action.act.common().via?))).collect()
+        });
+        relays.get(&message.action).copied()
+    }
+
     pub(super) fn record_gauge(&mut self, now: SimTime, gauge: Gauge, node: Option<NodeId>, value: u64) {
         let Some(gauges) = &mut self.gauges else { return };
         let new_track = || GaugeTrack { unit: gauge.unit, readings: Vec::new() };

@@ -166,16 +166,9 @@ impl Plan {
         let unique: SortedSet<&String> = self.bugs.iter().collect();
         ensure(unique.len() == self.bugs.len(), "bugs", "one is listed twice")?;
         ensure_in_range("end_us", self.end_us, 1, MAX_RUN_US)?;
-        let latency = &self.profile.disk_latency;
-        for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
-            ensure_in_range("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
-        }
+        self.machines().try_for_each(|machine| machine.check())?;
         self.check_crashes()?;
         self.check_ending()?;
-        self.processor_model().check()?;
-        if let Some(model) = self.disk_model() {
-            model.check(latency)?;
-        }
         for link in &self.links {
             let location = format_args!("link {} - {}", link.a, link.b);
             ensure_in_range(location, link.latency_us, 0, MAX_WAIT_US)?;

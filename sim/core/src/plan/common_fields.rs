@@ -16,6 +16,8 @@ pub struct CommonFields {
     pub node: NodeId,
     /// The node that an action sends to.
     pub to: Option<NodeId>,
+    /// The relay that it sends through.
+    pub(crate) via: Option<NodeId>,
     /// The number of messages of an action.
     pub count: u64,
     /// The interval between them.
@@ -37,6 +39,7 @@ impl CommonFields {
             kind: kind.unwrap_or_default().to_owned(),
             node: node("node").unwrap_or(NodeId(0)),
             to: node("to"),
+            via: node("via"),
             count: number("count").unwrap_or(0),
             every_us: number("every_us").unwrap_or(0),
             after_us: number("after_us").unwrap_or(0),

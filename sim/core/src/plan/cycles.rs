@@ -4,11 +4,13 @@
 //! Each protection lists its [`Cycle`]s for a scenario, and `groundhog size` derives the length of its trials
 //! from them. The times are estimates, and no run reads them.
 
+use super::groups::{HUBS, SPOKES};
 use super::keys::{LINKS, TRAFFIC};
 use super::script::{NodeName, Role};
 use super::series::Series;
-use super::traffic::FlowKeys;
+use super::traffic::{ACCOUNTS, FlowKeys, Shape};
 use super::{Key, Notation, Scenario, traffic};
+use groundhog_engine::streams::key::Class;
 
 /// The requirements whose result a cycle can change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +44,8 @@ pub struct Cycle {
     pub harmed_share: f64,
     /// Whether it starts again when the receiver crashes.
     pub restarts_at_crash: bool,
+    /// Whether `size` computes the level that it leads to, and so need not run until then.
+    pub is_computed: bool,
     /// If other keys than `[traffic]` drive it: the key for their length, and the lowest value that covers it.
     pub own_length: Option<(&'static Key, i64)>,
 }
@@ -58,6 +62,7 @@ impl Cycle {
             is_pessimistic: false,
             harmed_share: 1.0,
             restarts_at_crash: false,
+            is_computed: false,
             own_length: None,
         }
     }
@@ -78,11 +83,21 @@ pub struct Load<'a> {
     pub rate_per_s: f64,
 }
 
+/// The accounts that one flow keeps adding to the tables of its busiest receiver.
+#[derive(Clone, Copy, Debug)]
+pub struct NewSenders {
+    pub per_s: f64,
+    /// Those behind its busiest connection.
+    pub on_connection_per_s: f64,
+    /// How long the receiver remembers an account after its last message.
+    pub lifetime_s: f64,
+}
+
 impl<'a> Load<'a> {
     /// The traffic that a scenario specifies.
     pub fn of(scenario: &'a Scenario) -> Self {
         let flows = FlowKeys::all(scenario);
-        let senders = flows.iter().map(|flow| flow.most_ends()[0]).sum();
+        let senders = flows.iter().map(|flow| flow.most_ends()[0] * flow.highest(&ACCOUNTS)).sum();
         let rate: f64 = flows.iter().map(|flow| flow.highest_rate() as f64).sum();
         let rate_per_s = if traffic::is_used(scenario) { rate / Notation::ONE as f64 } else { 0.0 };
         Self { scenario, flow: FlowKeys::shared(scenario), senders, rate_per_s }
@@ -94,9 +109,10 @@ impl<'a> Load<'a> {
             return vec![*self];
         }
         let at_one_receiver = |flow: FlowKeys<'a>| {
-            let [senders, receivers] = flow.most_ends();
-            let rate_per_s = flow.highest_rate() as f64 / Notation::ONE as f64 / receivers as f64;
-            Self { flow, senders: senders.div_ceil(receivers), rate_per_s, ..*self }
+            let Shape { senders_at_receiver, routes, .. } = flow.shape();
+            let receivers = routes as f64 / senders_at_receiver as f64;
+            let rate_per_s = flow.highest_rate() as f64 / Notation::ONE as f64 / receivers;
+            Self { flow, senders: senders_at_receiver * flow.highest(&ACCOUNTS), rate_per_s, ..*self }
         };
         FlowKeys::all(self.scenario).into_iter().map(at_one_receiver).collect()
     }
@@ -108,12 +124,12 @@ impl<'a> Load<'a> {
 
     /// The highest value of any key of the scenario.
     pub fn value(&self, key: &Key) -> f64 {
-        self.scenario.distribution(self.flow.key(key)).bounds().1 as f64
+        self.scenario.bounds_anywhere(self.flow.key(key)).1 as f64
     }
 
     /// The lowest value of any key of the scenario.
     pub fn lowest(&self, key: &Key) -> f64 {
-        self.scenario.distribution(self.flow.key(key)).bounds().0 as f64
+        self.scenario.bounds_anywhere(self.flow.key(key)).0 as f64
     }
 
     /// The scenario that this is the traffic of.
@@ -121,43 +137,98 @@ impl<'a> Load<'a> {
         self.scenario
     }
 
-    /// The number of senders.
+    /// The number of senders. Each account counts.
     pub const fn senders(&self) -> f64 {
         self.senders as f64
     }
 
+    /// The class of its flow, if that names one.
+    pub fn class(&self) -> Option<Class> {
+        self.flow.listed()?.class
+    }
+
     /// The messages per second that all flows together bring to the busiest receiver.
     pub fn receiver_rate_per_s(&self) -> f64 {
-        let rate_per_s = |flow: FlowKeys<'_>| flow.highest_rate() as f64 / Notation::ONE as f64;
-        self.sum_at_receiver(rate_per_s).unwrap_or(self.rate_per_s)
+        let of_sender = |flow: FlowKeys<'_>| {
+            let Shape { senders, routes, .. } = flow.shape();
+            let divisor = if self.scenario.network.links.is_empty() { senders } else { routes };
+            flow.highest_rate() as f64 / Notation::ONE as f64 / divisor as f64
+        };
+        self.sum_at_receiver(of_sender).unwrap_or(self.rate_per_s)
     }
 
-    /// The senders of the busiest receiver. A node counts once for each of its flows.
+    /// The senders of the busiest receiver. An account counts once for each of its flows.
     pub fn receiver_senders(&self) -> f64 {
-        self.sum_at_receiver(|flow| flow.most_ends()[0] as f64).unwrap_or_else(|| self.senders())
+        self.remembered_senders(0.0)
     }
 
-    /// Adds up the busiest receiver's part of an `amount` of each flow. `None` if the scenario lists no flows.
-    fn sum_at_receiver(&self, amount: impl Fn(FlowKeys<'_>) -> f64) -> Option<f64> {
+    /// Like [`Self::receiver_senders`], with the accounts that new ones have replaced within `idle_s`.
+    pub fn remembered_senders(&self, idle_s: f64) -> f64 {
+        self.sum_at_receiver(|flow| accounts_of_node(flow, idle_s)).unwrap_or_else(|| self.senders())
+    }
+
+    /// Like [`Self::remembered_senders`], for one connection of a receiver. `None` if the scenario lists no flows.
+    pub fn connection_senders(&self, idle_s: f64) -> Option<f64> {
+        self.sum_by_group(|flow| flow.shape().senders_on_connection as f64 * accounts_of_node(flow, idle_s))
+    }
+
+    /// How the new accounts of each flow that has any add up at a receiver.
+    pub fn new_senders(&self) -> Vec<NewSenders> {
+        let of_flow = |load: Self| {
+            let cycles = load.scenario.protection.cycles(&load);
+            let shape = load.flow.shape();
+            // An account reaches a receiver only with a message.
+            let messages_per_s = load.flow.highest_rate() as f64 / Notation::ONE as f64 / shape.routes as f64;
+            let of_route = new_accounts_of_node_per_s(load.flow).min(messages_per_s);
+            Some(NewSenders {
+                per_s: shape.senders_at_receiver as f64 * of_route,
+                on_connection_per_s: shape.senders_on_connection as f64 * of_route,
+                lifetime_s: cycles.iter().find(|cycle| cycle.is_computed)?.fill_s,
+            })
+        };
+        self.by_flow().into_iter().filter_map(of_flow).collect()
+    }
+
+    /// The highest sum of an `amount` over the flows that end in one group. `None` if the scenario lists no flows.
+    fn sum_by_group(&self, amount: impl Fn(FlowKeys<'_>) -> f64) -> Option<f64> {
         if self.scenario.flows.is_empty() {
             return None;
+        }
+        let flows = FlowKeys::all(self.scenario).into_iter();
+        let amounts = Vec::from_iter(flows.map(|flow| (flow.shape().receiver_groups, amount(flow))));
+        let at_group = |group: &'static str| {
+            let ending_there =
+                amounts.iter().filter(|(groups, _)| groups.is_empty() || groups.contains(&group));
+            ending_there.map(|(_, amount)| amount).sum()
+        };
+        self.scenario.network.group_names().into_iter().map(at_group).reduce(f64::max)
+    }
+
+    /// Adds up what the senders of the busiest receiver bring to it. `of_sender` is that amount for one sending node of
+    /// a flow. `None` if the scenario lists no flows.
+    fn sum_at_receiver(&self, of_sender: impl Fn(FlowKeys<'_>) -> f64) -> Option<f64> {
+        const TO_HUBS: [NodeName; 1] = [NodeName::Group(HUBS)];
+        const TO_SPOKES: [NodeName; 1] = [NodeName::Group(SPOKES)];
+        if self.scenario.flows.is_empty() || !self.scenario.network.links.is_empty() {
+            return self.sum_by_group(|flow| flow.shape().senders_at_receiver as f64 * of_sender(flow));
         }
         let mut at_hub = 0.0;
         let mut at_spoke = 0.0;
         for (flow, keys) in self.scenario.flows.iter().zip(FlowKeys::all(self.scenario)) {
             let [senders, receivers] = keys.most_ends().map(|nodes| nodes as f64);
-            let share = match (&flow.from[..], &flow.to[..]) {
-                ([NodeName::Spokes], [NodeName::Hubs]) => (senders / receivers).ceil() / senders,
-                ([NodeName::Hubs | NodeName::Spokes], [NodeName::Spokes]) => {
-                    (UNEVEN_SPOKES / receivers).min(1.0)
+            let senders_at_receiver = match (&flow.from[..], &flow.to[..]) {
+                _ if !flow.via.is_empty() || self.scenario.network.has_sized_groups() => senders,
+                ([NodeName::Group(SPOKES)], [NodeName::Group(HUBS)]) => (senders / receivers).ceil(),
+                ([NodeName::Group(_)], [NodeName::Group(SPOKES)]) => {
+                    senders * (UNEVEN_SPOKES / receivers).min(1.0)
                 }
-                _ => 1.0,
+                _ => senders,
             };
-            if flow.to != [NodeName::Spokes] {
-                at_hub += share * amount(keys);
+            if flow.to != TO_SPOKES {
+                at_hub += senders_at_receiver * of_sender(keys);
             }
-            if flow.to != [NodeName::Hubs] {
-                at_spoke += share * amount(keys);
+            if flow.to != TO_HUBS {
+                at_spoke += senders_at_receiver * of_sender(keys);
             }
         }
         Some(f64::max(at_hub, at_spoke))
@@ -166,7 +237,10 @@ impl<'a> Load<'a> {
     /// The messages per second from one sender to one receiver, in all flows with the ends and the class of this one.
     pub fn stream_rate_per_s(&self) -> f64 {
         let mut flows = self.by_flow();
-        flows.retain(|other| other.flow.listed() == self.flow.listed());
+        flows.retain(|other| {
+            let listed = other.flow.listed().zip(self.flow.listed());
+            listed.is_none_or(|(other, own)| other.has_streams_of(own))
+        });
         flows.iter().map(|flow| flow.rate_per_s / flow.senders()).sum()
     }
 
@@ -231,6 +305,22 @@ impl<'a> Load<'a> {
         }
     }
 
+    /// The growth of such a table until the first accounts that new ones have replaced are removed, if the flow has
+    /// new accounts.
+    pub fn account_turnover(
+        &self,
+        metrics: &'static [&'static str],
+        idle_s: f64,
+        may_fill: bool,
+    ) -> Option<Cycle> {
+        (self.flow.highest_new_accounts() > 0).then(|| Cycle {
+            fill_s: idle_s,
+            reach: if may_fill { Reach::Everything } else { Reach::OwnMetrics },
+            is_computed: true,
+            ..Cycle::new("the removal of replaced accounts", metrics)
+        })
+    }
+
     /// The renewal of the senders' leases of `length` sequences. Senders start in the middle of a lease, so that
     /// the measured time has its share of renewals, rounded up.
     pub fn lease_renewal(&self, length: &Key) -> Cycle {
@@ -273,4 +363,13 @@ impl<'a> Load<'a> {
         // Near the refill rate, the level is a random walk with a variance of one token per message.
         (burst / drift_per_s).min(burst * burst / rate_per_s)
     }
+}
+
+fn new_accounts_of_node_per_s(flow: FlowKeys<'_>) -> f64 {
+    flow.highest_new_accounts() as f64 / Notation::ONE as f64 / flow.most_ends()[0] as f64
+}
+
+/// The accounts that a sending node has in use for a flow, and those that it has replaced within `idle_s`.
+fn accounts_of_node(flow: FlowKeys<'_>, idle_s: f64) -> f64 {
+    flow.highest(&ACCOUNTS) as f64 + new_accounts_of_node_per_s(flow) * idle_s
 }

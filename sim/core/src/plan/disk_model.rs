@@ -13,7 +13,7 @@ use std::num::{NonZeroU32, NonZeroUsize};
 /// Quantiles are integers from 0 to this value, so the median is 500,000.
 pub(crate) const QUANTILES: u64 = 1_000_000;
 
-/// The settings of every node's disk. `generator::disk_model` samples them from the keys of `[machines]`.
+/// The settings of a node's disk. `generator::disk_model` samples them from the keys of `[machines]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiskModel {
@@ -184,6 +184,7 @@ impl Percentiles {
 }
 
 impl Plan {
+    /// For the settings that all nodes share. The speeds of a node are those of its [`machine`](Self::machine).
     #[doc(hidden)]
     pub fn disk_model(&self) -> Option<&DiskModel> {
         self.disk_model.as_ref()

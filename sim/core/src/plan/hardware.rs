@@ -1,7 +1,7 @@
 //! The simulated hardware of a plan: the nodes with their clocks, the speed of their disks and processors,
 //! and the links between them.
 
-use super::is_default;
+use super::{NodeRole, is_default};
 use crate::units::NodeId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,19 +17,9 @@ pub struct NodePlan {
     pub cores: u8,
     /// The errors of its clocks.
     pub clock: ClockPlan,
-    /// Only the plans of a scenario with flows, or of one whose requirements name roles, have it.
+    /// Only the plans of a scenario with flows or groups, or of one whose requirements name a group, have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<NodeRole>,
-}
-
-/// A node's place in the topology.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum NodeRole {
-    /// The hub with this index.
-    Hub(u16),
-    /// A spoke of at least one hub, which is no hub itself.
-    Spoke,
 }
 
 /// A node's clocks.

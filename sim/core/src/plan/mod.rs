@@ -25,11 +25,15 @@ pub(crate) mod fragment;
 #[doc(hidden)]
 pub mod generator;
 #[doc(hidden)]
+pub mod groups;
+#[doc(hidden)]
 pub mod hardware;
 mod json_text;
 #[doc(hidden)]
 pub mod keys;
 mod lines;
+#[doc(hidden)]
+pub mod machine;
 #[doc(hidden)]
 pub mod message_limits;
 #[doc(hidden)]
@@ -91,6 +95,7 @@ pub use generator::Draft;
 pub use generator::Span;
 pub use generator::{generate, generate_swarm};
 pub use groundhog_engine::identity::signing::Crypto;
+pub(crate) use groups::NodeRole;
 #[doc(hidden)]
 pub use hardware::ClockPlan;
 #[doc(hidden)]
@@ -102,7 +107,6 @@ pub use hardware::DiskProfile;
 pub use hardware::LinkPlan;
 #[doc(hidden)]
 pub use hardware::NodePlan;
-pub(crate) use hardware::NodeRole;
 #[doc(hidden)]
 pub use hardware::Profile;
 #[doc(hidden)]
@@ -177,6 +181,10 @@ pub struct Plan {
     /// The costs of the processors that `profile` lacks.
     #[serde(rename = "groundhog_processor", default, skip_serializing_if = "Option::is_none")]
     pub processor_model: Option<processor_model::ProcessorModel>,
+    /// By the name of a group, its machines, if they differ from those above.
+    #[doc(hidden)]
+    #[serde(rename = "groundhog_machines", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub group_machines: BTreeMap<String, machine::GroupMachine>,
     /// What a crash leaves, and what is replayed after it.
     #[serde(
         rename = "groundhog_crashes",
@@ -193,7 +201,11 @@ pub struct Plan {
     /// The actions and faults that each entry of the scenario's script became.
     #[serde(rename = "groundhog_script", default, skip_serializing_if = "Vec::is_empty")]
     pub script: Vec<script::EntryTrace>,
-    /// The messages of a traffic log.
+    /// The name of each entry of `traffic.flows`.
+    #[doc(hidden)]
+    #[serde(rename = "groundhog_flows", default, skip_serializing_if = "Vec::is_empty")]
+    pub flows: Vec<String>,
+    /// The messages of a traffic log, and those of the flows that have several accounts on a node.
     #[serde(rename = "groundhog_log", default, skip_serializing_if = "Vec::is_empty")]
     pub log: Vec<traffic::LoggedFlow>,
     /// Whether it is run from a file. It then takes no settings and may have been edited, so `adjusted` is not
@@ -231,19 +243,16 @@ impl Plan {
             swarm: swarm::Levels::default(),
             disk_model: None,
             processor_model: None,
+            group_machines: BTreeMap::new(),
             crashes: crash_model::CrashModel::default(),
             ending: ending::Ending::default(),
             adjusted: Vec::new(),
             script: Vec::new(),
+            flows: Vec::new(),
             log: Vec::new(),
             is_fixed: false,
             own: Entry::default(),
         }
-    }
-
-    /// Whether its nodes are marked as hubs and spokes.
-    pub(crate) fn has_roles(&self) -> bool {
-        self.nodes.iter().any(|node| node.role.is_some())
     }
 }
 

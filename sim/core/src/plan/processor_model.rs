@@ -3,14 +3,14 @@
 //! With all of them zero, only cryptography, decoding and handlers occupy a core, and the plan omits the model.
 
 use super::check::{MAX_WAIT_NS, ensure_in_range};
-use super::{DiskOperation, Plan, PlanError};
+use super::{DiskOperation, PlanError};
 use serde::{Deserialize, Serialize};
 
 /// The longest time for which the result of a flush waits for a busy core. A real runtime looks for such results
 /// between tasks, and does not queue them behind all the others.
 pub(crate) const MAX_RESUME_WAIT_NS: u64 = 500_000;
 
-/// The settings of every node's processor, which are sampled from the keys of `[machines]`.
+/// The settings of a node's processor, which are sampled from the keys of `[machines]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProcessorModel {
@@ -42,12 +42,5 @@ impl ProcessorModel {
             ensure_in_range(format_args!("groundhog_processor, {field}"), ns, 0, MAX_WAIT_NS)?;
         }
         Ok(())
-    }
-}
-
-impl Plan {
-    #[doc(hidden)]
-    pub fn processor_model(&self) -> ProcessorModel {
-        self.processor_model.unwrap_or_default()
     }
 }

@@ -6,6 +6,7 @@
 
 use super::check::MAX_WAIT_US;
 use super::dice::{Dice, Draw};
+use super::groups::Network;
 use super::keys::program::{ATTACKS, LOAD};
 use super::keys::properties::{Absence, DurationPart, ExecSupport, Subject, Topology};
 use super::message_limits::MAX_MESSAGE_BYTES;
@@ -227,7 +228,10 @@ pub struct Scenario {
     pub script: Script,
     /// Who sends to whom in `traffic.flows`. Their numbers are in `draws`.
     pub flows: Vec<Flow>,
-    /// Whether its plans mark their hubs and spokes.
+    /// Its groups, and the links between them.
+    #[doc(hidden)]
+    pub network: Network,
+    /// Whether its plans mark the group of each node.
     pub records_roles: bool,
     /// Whether `time.fit_faults` is on only because a setting gives the duration of a fault.
     pub is_fitting_implied: bool,
@@ -258,6 +262,7 @@ impl Scenario {
             draws: BTreeMap::new(),
             script: Script::default(),
             flows: Vec::new(),
+            network: Network::default(),
             records_roles: false,
             is_fitting_implied: false,
             stalls: Default::default(),

@@ -1,8 +1,9 @@
-//! Upper estimates of processor and disk time without faults, from a plan's machine profile.
+//! Upper estimates of processor and disk time without faults, from the speeds of a machine.
 //!
 //! Protections use them to decide how long a run needs to finish its work, and how late a delivery may be.
 
 use super::disk_model::Percentiles;
+use super::machine::Machine;
 use super::processor_model::MAX_RESUME_WAIT_NS;
 use super::{DiskLatency, Plan};
 use groundhog_engine::store::CONCURRENT_FILES;
@@ -19,11 +20,33 @@ const METADATA_OPERATIONS_PER_FILE: u64 = 4;
 const FILES_PER_RECORD: u64 = 2;
 
 impl Plan {
+    /// Latencies of a disk without queues that is at least as slow as each disk of this plan, for a node that has
+    /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`](super::Profile::disk_latency) to bound
+    /// a duration.
+    pub fn disk_latency_bound(&self) -> DiskLatency {
+        let slower = |one: DiskLatency, other: DiskLatency| DiskLatency {
+            metadata_ns: one.metadata_ns.max(other.metadata_ns),
+            transfer_ns: one.transfer_ns.max(other.transfer_ns),
+            flush_ns: one.flush_ns.max(other.flush_ns),
+            flush_directory_ns: one.flush_directory_ns.max(other.flush_directory_ns),
+            jitter_per_mille: one.jitter_per_mille.max(other.jitter_per_mille),
+        };
+        let bounds = self.machines().map(|machine| machine.disk_latency_bound());
+        bounds.reduce(slower).expect("a plan has a common machine")
+    }
+
+    /// Bounds the time to make one record durable on the slowest disk, if that is idle.
+    #[doc(hidden)]
+    pub fn record_commit_ns(&self) -> u64 {
+        self.slowest(|machine| machine.record_commit_ns())
+    }
+}
+
+impl Machine<'_> {
     /// The time that one core needs for `frames` frames of `bytes` bytes in total, with one signature and
     /// `verifications` verifications and one admission each.
-    #[doc(hidden)]
     pub fn processor_time_ns(&self, frames: u64, verifications: u64, bytes: u64) -> u64 {
-        let costs = &self.profile.costs;
+        let costs = self.costs;
         let verifying_ns = costs.verification_ns.saturating_mul(verifications);
         let per_frame_ns = verifying_ns
             .saturating_add(costs.signature_ns)
@@ -35,10 +58,7 @@ impl Plan {
         frames_ns.saturating_add(bytes_ns)
     }
 
-    /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has
-    /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`](super::Profile::disk_latency) to bound
-    /// a duration.
-    pub fn disk_latency_bound(&self) -> DiskLatency {
+    fn disk_latency_bound(&self) -> DiskLatency {
         // The processor time of the operations can delay the work that follows them, and may have only one core.
         let processor = self.processor_model();
         let file_ns = processor.file_cpu_ns.saturating_mul(CONCURRENT_FILES as u64);
@@ -62,17 +82,16 @@ impl Plan {
     }
 
     /// The number of files that a store writes or reads at once.
-    pub(crate) fn concurrent_files(&self) -> u64 {
-        self.disk_model().and_then(|model| model.concurrent_files).map_or(CONCURRENT_FILES, NonZero::get)
-            as u64
+    fn concurrent_files(&self) -> u64 {
+        self.disk_model.and_then(|model| model.concurrent_files).map_or(CONCURRENT_FILES, NonZero::get) as u64
     }
 
     /// [`Self::disk_latency_bound`] without processor time.
     fn service_time_bound(&self) -> DiskLatency {
-        let latency = self.profile.disk_latency;
+        let latency = *self.disk_latency;
         // The disk model adds queues and latency percentiles. Without one, the profile's latencies apply as
         // they are.
-        let Some(model) = self.disk_model() else { return latency };
+        let Some(model) = self.disk_model else { return latency };
         let in_flight = self.concurrent_files();
         // Callers assume `CONCURRENT_FILES` files at once. If the plan allows fewer, they take several
         // rounds.
@@ -107,8 +126,7 @@ impl Plan {
 
     /// Bounds the time to make one record and its marker durable on an idle disk. Each file is looked up,
     /// created, written, flushed and renamed, its directory is flushed, and the previous file is removed.
-    #[doc(hidden)]
-    pub fn record_commit_ns(&self) -> u64 {
+    fn record_commit_ns(&self) -> u64 {
         let latency = self.disk_latency_bound();
         let per_file_ns = latency
             .metadata_ns

@@ -91,7 +91,8 @@ fn link_time_us(link: &LinkPlan, bytes: u64) -> u64 {
 /// Milliseconds that a node needs to sign and verify `messages`, and to save `records` sequentially.
 pub fn work_ms(plan: &Plan, messages: u64, records: u64) -> u64 {
     let bytes = messages.saturating_mul(packet_bytes(plan));
-    let processor_ns = plan.processor_time_ns(messages, VERIFICATIONS_PER_MESSAGE, bytes);
+    let processor_ns =
+        plan.slowest(|machine| machine.processor_time_ns(messages, VERIFICATIONS_PER_MESSAGE, bytes));
     let disk_ns = plan.record_commit_ns().saturating_mul(records);
     processor_ns.saturating_add(disk_ns).div_ceil(1_000_000)
 }

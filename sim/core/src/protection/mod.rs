@@ -328,6 +328,12 @@ impl Protected {
         self.0.id()
     }
 
+    /// Whether a node can sign with several accounts. Only the built-in protections, which also check the rest, can.
+    #[doc(hidden)]
+    pub fn has_extra_accounts(&self) -> bool {
+        self.can_check_rest()
+    }
+
     /// Whether its scenarios can set `time.rest`.
     #[doc(hidden)]
     pub fn can_check_rest(&self) -> bool {

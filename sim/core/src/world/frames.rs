@@ -129,6 +129,11 @@ impl World {
         }
     }
 
+    /// When the last queued byte leaves on one direction of a link. It is now if the link is idle.
+    pub fn link_is_free_at(&self, from: NodeId, to: NodeId) -> SimTime {
+        self.network().transmits_until(from, to).max(self.now())
+    }
+
     /// Reports to the meters how long one direction of a link will be transmitting.
     fn measure_link(&mut self, from: NodeId, to: NodeId) {
         let now = self.now();

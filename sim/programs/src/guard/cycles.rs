@@ -18,16 +18,19 @@ const OTHER_BLOCKS: f64 = 8.0;
 /// A compaction delays at most the messages of this many commits.
 const COMMITS_PER_COMPACTION: f64 = 10.0;
 
+/// The metrics that grow with the number of peers.
+const TABLE_METRICS: &[&str] = &["peers", "footprint", "recovery"];
+
 pub(super) fn all(load: &Load<'_>) -> Vec<Cycle> {
     if load.rate_per_s <= 0.0 {
         return Vec::new();
     }
     let idle_s = (load.value(&GUARD.max_peer_age_ms) + CLEANUP_MS as f64) / 1e3;
     let may_fill = load.receiver_senders() > load.lowest(&GUARD.max_peers);
-    let mut cycles = vec![
-        load.lease_renewal(&GUARD.lease_length),
-        load.sender_table(&["peers", "footprint", "recovery"], idle_s, may_fill),
-    ];
+    let mut cycles =
+        vec![load.lease_renewal(&GUARD.lease_length), load.sender_table(TABLE_METRICS, idle_s, may_fill)];
+    let may_fill_later = load.remembered_senders(idle_s) > load.lowest(&GUARD.max_peers);
+    cycles.extend(load.account_turnover(TABLE_METRICS, idle_s, may_fill_later));
     let resending_s = (load.value(&GUARD.copies) - 1.0) * load.value(&GUARD.again_ms) / 1e3;
     cycles.push(Cycle { fill_s: resending_s, ..Cycle::new("the resending of messages", &[]) });
     if load.value(&GUARD.store) > 0.0 {

@@ -20,7 +20,7 @@ pub const fn spent(transaction: &Transaction) -> WallMs {
     transaction.expires.plus_ms(spent_after_expiry_ms(transaction.stream.class))
 }
 
-pub(super) const fn spent_after_expiry_ms(class: Class) -> u64 {
+pub(crate) const fn spent_after_expiry_ms(class: Class) -> u64 {
     match class {
         Class::Application => CLOCK_TOLERANCE_MS + RELAY_INBOX_MAX_MS + CLOCK_TOLERANCE_MS,
         Class::Control | Class::Storage | Class::E2e => CLOCK_TOLERANCE_MS,

@@ -75,8 +75,11 @@ pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     // Four commits: the sender's reservation of a sequence, the receiver's admission, and the batch in flight
     // that each of them waits for.
     let disks_ns = plan.record_commit_ns().saturating_mul(4);
-    let work_ns = plan.processor_time_ns(1, RELAYED_VERIFICATIONS, FRAME_OVERHEAD_BYTES);
-    let processors_ns = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
+    let hop_ns = plan.slowest(|machine| {
+        let work_ns = machine.processor_time_ns(1, RELAYED_VERIFICATIONS, FRAME_OVERHEAD_BYTES);
+        work_ns.saturating_add(machine.costs.handler_ns)
+    });
+    let processors_ns = hop_ns.saturating_mul(hops);
     links_ns.saturating_add(disks_ns).saturating_add(processors_ns).div_ceil(1_000)
 }
 
@@ -147,10 +150,11 @@ impl Backlog<'_> {
         let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(frames_per_message);
         let bytes = frames.saturating_mul(FRAME_OVERHEAD_BYTES + u64::from(burst.bytes));
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
-        let work_ns = self.plan.processor_time_ns(frames, verifications, bytes);
-        let handler_work_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
         let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
         for (index, node) in path.iter().enumerate() {
+            let machine = self.plan.machine(*node);
+            let work_ns = machine.processor_time_ns(frames, verifications, bytes);
+            let handler_work_ns = frames.saturating_mul(machine.costs.handler_ns);
             let work_us = work_ns.div_ceil(1_000 * u64::from(self.plan.nodes[node.index()].cores));
             self.add_work(Queue::Processor(*node), at_us, work_us);
             self.add_work(Queue::Handler { node: *node, class }, at_us, handler_work_ns.div_ceil(1_000));

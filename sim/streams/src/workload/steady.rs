@@ -42,7 +42,8 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
             None if needs_links => draft.add_spoke(node, receiver),
             None => {}
         }
-        for &Sender { to, at_us, count, every_us, bytes, class, .. } in of_node {
+        for &Sender { to, via: relay_of_flow, at_us, count, every_us, bytes, class, .. } in of_node {
+            let via = relay_of_flow.or(via);
             let burst =
                 Burst { via, route, count, every_us, bytes, ..Burst::one(to, class.unwrap_or(CLASS)) };
             draft.add_action(at_us, node, Act::Send(burst));

@@ -14,6 +14,7 @@ mod adversary;
 pub(super) mod attacks;
 mod excuse;
 mod faults;
+mod flood_work;
 mod holdings;
 mod hostile;
 mod losses;

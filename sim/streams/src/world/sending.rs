@@ -10,6 +10,7 @@ use super::tag::FramePath;
 use crate::conformance::references::CheckedSentReferences;
 use crate::conformance::scheduler::CheckedOutbound;
 use crate::event::loss;
+use groundhog_core::ledger::causes::Queue;
 use groundhog_core::metrics::Move;
 use groundhog_core::world::network::RETRY_NS;
 use groundhog_engine::streams::lanes::LanesConfig;
@@ -41,6 +42,8 @@ pub(super) struct SendingSide {
     pub(super) references: Option<Box<CheckedSentReferences>>,
     /// When the sender last planned to look at its full send buffer again.
     buffer_check_at: SimTime,
+    /// For each lane that still had frames after it sent the last one: when that was.
+    first_since: [Option<SimTime>; 4],
 }
 
 /// Identifies a message and one of its copies. The workload can send a message more than once.
@@ -86,6 +89,7 @@ impl StreamsWorld<'_> {
             ),
             queued_messages: Default::default(),
             buffer_check_at: SimTime(0),
+            first_since: [None; 4],
             references: plan.config.links.references.map(|limits| {
                 Box::new(CheckedSentReferences::new(
                     limits.sent as usize,
@@ -197,11 +201,17 @@ impl StreamsWorld<'_> {
             let has_further_chunk = queued.pop_front().as_ref() == queued.front();
             let QueuedFrame { message, bytes, tag } = next.frame;
             let generation = sending.generation;
+            let waiting_since = (!queued.is_empty()).then_some(now);
+            let first_since =
+                std::mem::replace(&mut sending.first_since[tag.name.class.index()], waiting_since);
+            let Direction { from, to } = direction;
+            if let Some(since) = first_since {
+                self.hold_for_flood(&tag, Queue::Lane { from, to, lane: tag.name.class.into() }, since..now);
+            }
             // This replaces the delegations that the receiver already knows with references.
             let bytes = self.encode_frame(direction, message, bytes);
             let tag =
                 FrameTag { transfer: Some(next.transfer), sent_at: now, ends_transfer: next.is_last, ..tag };
-            let Direction { from, to } = direction;
             let path = FramePath { from, to, class: tag.name.class, channel: next.channel, generation };
             self.send_frame(tag.into_frame(path, message, bytes));
             if has_further_chunk {
@@ -247,9 +257,14 @@ impl StreamsWorld<'_> {
             self.mark_exposed(message);
         }
         let sent = outgoing.clone();
+        let Outgoing { from, to, .. } = sent;
+        let flood_leaves_at = tag.flood().map(|_| self.link_is_free_at(from, to));
         // If the frame is lost immediately, `send` returns the time at which the sender gives up on it.
         if let Some(given_up_at) = self.send(outgoing) {
             self.frame_lost(&sent, given_up_at);
+        }
+        if let Some(start) = flood_leaves_at {
+            self.hold_for_flood(&tag, Queue::Link { from, to }, start..self.link_is_free_at(from, to));
         }
     }
 

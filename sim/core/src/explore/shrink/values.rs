@@ -194,6 +194,7 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.accept_if_failing(with_default_config(&search.best))?;
     search.accept_if_failing(with_sequential_ids(&search.best))?;
     lower_recent_replays(search)?;
+    search.accept_if_failing(Plan { group_machines: Default::default(), ..search.best.clone() })?;
     // Reset the machine profile, the nodes and the links together, and then each alone.
     for fields in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
         let candidate = with_defaults_under(&search.best, fields);

@@ -29,6 +29,11 @@ pub enum Queue {
         to: NodeId,
         lane: Lane,
     },
+    /// The bandwidth of one direction of a link, which all its lanes share.
+    Link {
+        from: NodeId,
+        to: NodeId,
+    },
     /// A node's disk and processors.
     Work(NodeId),
     /// A whole machine. It does not even take frames while it is held.
@@ -187,6 +192,7 @@ impl Causes {
             visitor(Queue::Work(node), arrived_at..hop.sent_at);
             let next_arrival = hop.arrived_at().unwrap_or(self.now);
             visitor(Queue::Lane { from: hop.from, to: hop.to, lane }, arrived_at..next_arrival);
+            visitor(Queue::Link { from: hop.from, to: hop.to }, hop.sent_at..next_arrival);
             visitor(Queue::Receiver { from: hop.from, to: hop.to, lane }, next_arrival..self.now);
             node = hop.to;
             sent_at = hop.sent_at;

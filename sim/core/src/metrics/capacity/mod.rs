@@ -151,6 +151,7 @@ impl CapacityMeter {
                 rising::gauges(&outcome.figures, Slices::for_plan(plan), &steady.window);
             measurements.backlog_troughs = Some(steady.troughs.finish());
             measurements.fault_sizes = steady.sizes.finish(&outcome.fault_spans);
+            steady.utilisation.add_to(&mut measurements.network, plan);
             new_figures.extend(steady.utilisation.figures(plan));
         }
         for (id, figure) in new_figures {

@@ -1,10 +1,11 @@
 //! Measures how much of the measured time the disks, processors and links are busy.
 //!
-//! The metrics report the busiest of each kind.
+//! The metrics report the busiest of each kind, in the whole network and in each group.
 
 use super::UTILISATION;
 use crate::figures::{Figure, LimitUse, Shape};
 use crate::metrics::stages::busy::LinkTime;
+use crate::outcome::measurements::{NetworkUse, PER_MILLE};
 use crate::plan::Plan;
 use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
@@ -77,19 +78,45 @@ impl Utilisation {
         self.window.end = end.max(self.window.start.plus_ns(1)).min(self.window.end);
     }
 
+    /// A busy time in parts of `whole` of the measured time, rounded up.
+    fn share(&self, busy_ns: u64, whole: u64) -> u64 {
+        let window_ns = u128::from(self.window.end.0 - self.window.start.0);
+        (u128::from(busy_ns) * u128::from(whole)).div_ceil(window_ns).min(whole.into()) as u64
+    }
+
+    /// Adds the use of the processors, disks and links to each group.
+    pub fn add_to(&self, network: &mut NetworkUse, plan: &Plan) {
+        if network.groups.is_empty() {
+            return;
+        }
+        let roles = plan.roles();
+        for (used, node) in self.nodes.iter().zip(&plan.nodes) {
+            let processor = self.share(used.core_ns / u64::from(node.cores), PER_MILLE);
+            let disk = self.share(used.disk_ns, PER_MILLE);
+            let group = network.groups.entry(roles.group(node.id)).or_default();
+            group.processor = group.processor.max(processor);
+            group.disk = group.disk.max(disk);
+            group.consider(roles.index(node.id).into(), processor.max(disk));
+        }
+        for (&(from, to), link) in self.links.iter() {
+            let share = self.share(link.busy_ns, PER_MILLE);
+            let links = network.links_mut(roles.group(from), roles.group(to));
+            links.busiest = links.busiest.max(Some(share));
+            for node in [from, to] {
+                let group = network.groups.entry(roles.group(node)).or_default();
+                group.link = group.link.max(Some(share));
+                group.consider(roles.index(node).into(), share);
+            }
+        }
+    }
+
     /// The utilisation of the busiest disk, CPU and link, in percent rounded up.
     pub fn figures(&self, plan: &Plan) -> Vec<(&'static str, Figure)> {
-        let window_ns = u128::from(self.window.end.0 - self.window.start.0);
-        let percent = |busy_ns: u128| {
-            let percent = (busy_ns * u128::from(PERCENT)).div_ceil(window_ns);
-            percent.min(u128::from(PERCENT)) as u64
-        };
-        let disk_percents = self.nodes.iter().map(|used| percent(used.disk_ns.into()));
-        let cpu_percents = self.nodes.iter().zip(&plan.nodes).map(|(used, node)| {
-            let ns_per_core = used.core_ns / u64::from(node.cores);
-            percent(ns_per_core.into())
-        });
-        let link_percents = self.links.values().map(|link| percent(link.busy_ns.into()));
+        let percent = |busy_ns: u64| self.share(busy_ns, PERCENT);
+        let disk_percents = self.nodes.iter().map(|used| percent(used.disk_ns));
+        let nodes = self.nodes.iter().zip(&plan.nodes);
+        let cpu_percents = nodes.map(|(used, node)| percent(used.core_ns / u64::from(node.cores)));
+        let link_percents = self.links.values().map(|link| percent(link.busy_ns));
 
         let [disk_id, cpu_id, link_id] = UTILISATION;
         let mut figures = Vec::new();

@@ -212,8 +212,8 @@ impl FaultEffects {
     }
 }
 
-/// Whether a fault can hold messages in ways that the world does not record: by the work that a flood causes, or
-/// inside a protection.
+/// Whether a fault can hold messages in ways that the world does not record: inside a protection, or by the work
+/// of a flood that is too light to hold a queue.
 fn may_delay_unseen(period: &Period) -> bool {
     let is_own = period.planned.is_some() && period.effect().is_none();
     period.lifetime == Lifetime::Flood || (is_own && period.lifetime == Lifetime::Timed)

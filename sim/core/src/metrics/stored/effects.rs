@@ -3,10 +3,9 @@
 use crate::figures::{Cell, Figure, Shape};
 use crate::metrics::*;
 use crate::outcome::Outcome;
+use crate::words::interned;
 use std::array::from_fn;
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
 /// The columns that hold times. The others hold counts.
 const TIME_COLUMNS: Range<usize> = 11..14;
@@ -33,17 +32,8 @@ const COLUMNS: &[&str] = &[
     "links",
 ];
 
-/// Joins a prefix and a kind. The id of a metric must be `'static`, so each distinct result is leaked once.
 pub(crate) fn metric_id(prefix: &str, kind: &str) -> &'static str {
-    static IDS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    let id = format!("{prefix}{kind}");
-    let mut ids = IDS.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = ids.get(id.as_str()) {
-        return known;
-    }
-    let id = id.leak();
-    ids.insert(id);
-    id
+    interned(&format!("{prefix}{kind}"))
 }
 
 /// The name in a requirement of one of the costs of a kind of fault.

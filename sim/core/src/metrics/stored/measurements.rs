@@ -6,11 +6,10 @@ use crate::metrics::Removal;
 use crate::metrics::capacity::fault_size::QUANTITIES;
 use crate::outcome::measurements::RangeTotal;
 use crate::outcome::measurements::RemovalTotal;
-use crate::outcome::measurements::Resource;
 use crate::outcome::measurements::{Bottleneck, Delays, Measurements, Stage, TimeSpent};
-use crate::outcome::measurements::{ClassLoad, End, NodeLoads};
 use crate::outcome::measurements::{FaultSizes, Largest};
 use crate::outcome::measurements::{GroupTotal, StageTotals};
+use crate::outcome::measurements::{Resource, Upgrade};
 use crate::units::NodeId;
 use serde::{Serialize, Serializer};
 use std::array::from_fn;
@@ -29,11 +28,6 @@ const MET_TRAFFIC: &str = "groundhog-met-traffic";
 const OUT_OF_SERVICE: &str = "groundhog-out-of-service";
 const RISING_GAUGES: &str = "groundhog-rising-gauges";
 const UNMET_ENTRIES: &str = "groundhog-unmet-entries";
-
-/// It is followed by [`GAUGE`] and a gauge, or by one of [`ENDS`] and a class.
-pub const BY_NODE_PREFIX: &str = "groundhog-by-node-";
-const GAUGE: &str = "use-of-";
-const ENDS: [&str; 3] = ["from-hub-", "to-hub-", "to-node-"];
 
 /// The name of a time in a requirement follows this.
 pub const RANGE_PREFIX: &str = "groundhog-range-of-";
@@ -138,7 +132,7 @@ impl Measurements {
         if let Some(runs) = self.lower_bounds.clone() {
             figures.insert(LOWER_BOUNDS, counts("Durations that are lower bounds", "runs", runs));
         }
-        self.by_node.add_figures(&mut figures);
+        self.network.add_figures(&mut figures);
         for (name, range) in &self.ranges {
             figures.insert(metric_id(RANGE_PREFIX, name), range.figure());
         }
@@ -183,6 +177,7 @@ impl Measurements {
             MET_TRAFFIC => self.met_traffic = Some(counts.clone()),
             RISING_GAUGES => self.rising_gauges = counts.clone(),
             LOWER_BOUNDS => self.lower_bounds = Some(counts.clone()),
+            _ if self.network.read(id, counts).is_some() => {}
             _ => {
                 let kind = id.strip_circumfix(REMOVAL_PREFIX, SHORTENED_SUFFIX)?;
                 self.removals.entry(kind).or_default().shortened = counts.clone();
@@ -204,7 +199,6 @@ impl Measurements {
                 let nodes = rows.iter().map(|(node, cells)| (NodeId(*node as u16), cell(cells, 0)));
                 self.out_of_service = nodes.collect();
             }
-            _ if let Some(name) = id.strip_prefix(BY_NODE_PREFIX) => self.by_node.read(name, rows),
             _ if let Some(name) = id.strip_prefix(RANGE_PREFIX) => {
                 self.ranges.insert(name, RangeTotal::read(shape)?);
             }
@@ -223,20 +217,21 @@ impl Measurements {
 }
 
 impl Bottleneck {
-    /// The note of the figure names the resource that helps most.
+    /// The note of the figure names the upgrade that helps most.
     fn figure(&self) -> Figure {
-        let completed = self.completed.iter().map(|(resource, messages)| (resource.name(), *messages));
+        let completed = self.completed.iter().map(|(upgrade, messages)| (upgrade.id(), *messages));
         let mut numbers = BTreeMap::from_iter(completed);
         numbers.extend(self.lane_window.map(|window| (REPEATED_WINDOW, window)));
-        let note = self.resource.map_or("", Resource::name);
+        let note = self.best.map_or("", Upgrade::id);
         Figure { note, ..counts("Delivered with twice the resource", "messages", numbers) }
     }
 
-    fn read(note: &str, counts: &BTreeMap<&str, u64>) -> Self {
-        let completed = |resource: Resource| Some((resource, *counts.get(resource.name())?));
+    fn read(note: &str, counts: &BTreeMap<&'static str, u64>) -> Self {
+        let tried = counts.iter().filter_map(|(id, messages)| Some((Upgrade::from_id(id)?, *messages)));
+        let of_resource = |resource| tried.clone().filter(move |(upgrade, _)| upgrade.resource == resource);
         Self {
-            resource: Resource::ALL.into_iter().find(|resource| resource.name() == note),
-            completed: Resource::ALL.into_iter().filter_map(completed).collect(),
+            best: tried.clone().map(|(upgrade, _)| upgrade).find(|upgrade| upgrade.id() == note),
+            completed: Resource::ALL.into_iter().flat_map(of_resource).collect(),
             lane_window: counts.get(REPEATED_WINDOW).copied(),
         }
     }
@@ -257,55 +252,6 @@ impl FaultSizes {
             Some((quantity, Largest { planned: planned.number(), real: real.number() }))
         });
         Self(sizes.collect())
-    }
-}
-
-impl NodeLoads {
-    fn add_figures(&self, figures: &mut ByName<Figure>) {
-        let mut add_row = |name: String, columns: &'static [&str], node: u16, cells: Vec<Cell>| {
-            let empty = || table("By node", "node", columns, []);
-            let figure = figures.entry(metric_id(BY_NODE_PREFIX, &name)).or_insert_with(empty);
-            if let Shape::Table { rows, .. } = &mut figure.shape {
-                rows.insert(node.into(), cells);
-            }
-        };
-        for (&(end, class), load) in &self.messages {
-            let (kind, node) = match end {
-                End::FromHub(hub) => (ENDS[0], hub),
-                End::ToHub(hub) => (ENDS[1], hub),
-                End::ToNode(node) => (ENDS[2], node),
-            };
-            let columns = &["completed", "delivered", "latency-us", "undelivered"];
-            let cells = [load.completed, load.delivered, load.latency_us, load.undelivered].map(Cell::Count);
-            add_row(format!("{kind}{class}"), columns, node, cells.into());
-        }
-        for (&(hub, gauge), used) in &self.peaks {
-            add_row(format!("{GAUGE}{gauge}"), &["peak"], hub, vec![Cell::Limit(*used)]);
-        }
-    }
-
-    fn read(&mut self, name: &'static str, rows: &Rows) {
-        for (node, cells) in rows {
-            let node = *node as u16;
-            match cells[..] {
-                [Cell::Limit(used)] if let Some(gauge) = name.strip_prefix(GAUGE) => {
-                    self.peaks.insert((node, gauge), used);
-                }
-                [
-                    Cell::Count(completed),
-                    Cell::Count(delivered),
-                    Cell::Count(latency_us),
-                    Cell::Count(undelivered),
-                ] => {
-                    let load = ClassLoad { completed, delivered, latency_us, undelivered };
-                    let ends = [End::FromHub(node), End::ToHub(node), End::ToNode(node)];
-                    for (end, kind) in ends.into_iter().zip(ENDS) {
-                        self.messages.extend(name.strip_prefix(kind).map(|class| ((end, class), load)));
-                    }
-                }
-                _ => {}
-            }
-        }
     }
 }
 

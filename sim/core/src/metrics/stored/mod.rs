@@ -5,12 +5,12 @@
 
 pub mod account;
 mod effects;
+mod groups;
 mod measurements;
 
 pub(crate) use effects::{effect_name, lockout_figure, metric_id, recovery_name};
-pub use measurements::{
-    BY_NODE_PREFIX, LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, is_internal,
-};
+pub use groups::{GROUP_PREFIX, LINKS_PREFIX};
+pub use measurements::{LOWER_BOUNDS, RANGE_PREFIX, REMOVAL_PREFIX, STAGES_PREFIX, is_internal};
 
 use crate::cases::{CHECKED, SKIPPED, UNSERVED};
 use crate::figures::{Figure, Shape};
@@ -82,6 +82,7 @@ impl<'a> Readings<'a> {
             (_, Shape::Counts(counts)) => self.read_counts(id, Counts(Some(counts))),
             ("latency", Shape::Latency(classes)) => self.latency = Some(classes),
             (STEADY_LATENCY, Shape::Latency(classes)) => self.steady_latency = Some(classes),
+            (FLOW_LATENCY, Shape::Latency(flows)) => self.flow_latency = Some(flows),
             (PEAK_BACKLOG, shape) => self.peak_backlog = shape.column_sum("peak", None),
             ("attackers", shape) => self.floods = Floods::read(shape),
             (INEFFECTIVE, Shape::Table { rows, .. }) => {
@@ -106,6 +107,8 @@ impl<'a> Readings<'a> {
     fn read_counts(&mut self, id: &str, counts: Counts<'a>) {
         match id {
             DISK_OPERATIONS => self.disk_operations = counts,
+            FLOW_OFFERED => self.flow_offered = counts,
+            FLOW_DELIVERED => self.flow_delivered = counts,
             CHECKED => self.checked = counts,
             SKIPPED => self.skipped = counts,
             REFUTED_EXCUSES => self.refuted_excuses = counts,

@@ -6,16 +6,16 @@
 mod bottleneck;
 mod estimate;
 mod fault_sizes;
-mod node_loads;
+mod groups;
 mod removal;
 mod stages;
 
-pub use bottleneck::{Bottleneck, Resource};
+pub use bottleneck::{Bottleneck, Part, Resource, Upgrade};
 pub(crate) use estimate::RangeTotal;
 pub use estimate::{Estimate, TimeRange};
 pub use fault_sizes::FaultSizes;
 pub(crate) use fault_sizes::{Largest, Quantity};
-pub use node_loads::{ClassLoad, End, NodeLoads};
+pub use groups::{GroupUse, LinkUse, NetworkUse, PER_MILLE};
 pub use removal::Delays;
 pub(crate) use removal::RemovalTotal;
 pub(crate) use stages::{GroupTotal, StageTotals};
@@ -40,8 +40,7 @@ pub struct Measurements {
     pub ended_early_after_us: Option<u64>,
     /// By class, and for [`TimeSpent::ALL_CLASSES`].
     pub(crate) stages: BTreeMap<&'static str, StageTotals>,
-    /// Only plans whose nodes have roles measure it.
-    pub by_node: NodeLoads,
+    pub network: NetworkUse,
     /// Only a single run with a growing backlog has it.
     pub bottleneck: Option<Bottleneck>,
     /// The lowest backlog in each quarter of the window, summed over the runs with steady traffic.
@@ -76,7 +75,7 @@ impl Measurements {
         for (class, stages) in other.stages {
             self.stages.entry(class).or_default().add(&stages);
         }
-        self.by_node.add(other.by_node);
+        self.network.add(other.network);
         self.bottleneck = self.bottleneck.take().or(other.bottleneck);
         if let Some(troughs) = other.backlog_troughs {
             add_each(self.backlog_troughs.get_or_insert_default(), &troughs);

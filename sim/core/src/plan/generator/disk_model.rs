@@ -4,14 +4,14 @@ use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
 use crate::plan::keys::{DISKS, MACHINES};
 use crate::plan::processor_model::ProcessorModel;
-use crate::plan::{Key, is_default};
+use crate::plan::{Key, Scenario, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::{NonZeroU32, NonZeroUsize};
 
 /// Samples the model; `None` for the plain disk that a plan without one has, whose blocks are the smallest.
-pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
+pub(super) fn sample(draft: &Draft, scenario: &Scenario) -> Option<DiskModel> {
     // Each key has its own random stream (`dice`), named after its path.
-    let sample_key = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
+    let sample_key = |key: &Key| scenario.roll::<u32>(key, &mut draft.dice(key.path, 0));
     let sample_as_ns = |key| u64::from(sample_key(key)) * 1_000;
     let keys = &MACHINES;
     let model = DiskModel {
@@ -47,20 +47,20 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         second_error_at_note: sample_key(&DISKS.second_errors_per_mille) > 0,
         block_bytes: NonZeroU32::new(sample_key(&keys.block_bytes))
             .filter(|bytes| i64::from(bytes.get()) != *keys.block_bytes.range.start()),
-        stalls: draft.scenario.stalls.clone(),
+        stalls: scenario.stalls.clone(),
     };
     if is_default(&model) { None } else { Some(model) }
 }
 
 /// Samples the processor model; `None` if every key has its default.
-pub(super) fn sample_processor(draft: &Draft) -> Option<ProcessorModel> {
-    let sample_ns = |key: &Key| draft.roll(key, &mut draft.dice(key.path, 0));
+pub(super) fn sample_processor(draft: &Draft, scenario: &Scenario) -> Option<ProcessorModel> {
+    let sample_ns = |key: &Key| scenario.roll(key, &mut draft.dice(key.path, 0));
     let keys = &MACHINES;
     let model = ProcessorModel {
         admission_ns: sample_ns(&keys.admission_ns),
         file_cpu_ns: sample_ns(&keys.file_cpu_ns),
         flush_cpu_ns: sample_ns(&keys.flush_cpu_ns),
-        spare_cores: draft.roll(&keys.spare_cores, &mut draft.dice(keys.spare_cores.path, 0)),
+        spare_cores: scenario.roll(&keys.spare_cores, &mut draft.dice(keys.spare_cores.path, 0)),
     };
     if is_default(&model) { None } else { Some(model) }
 }

@@ -1,13 +1,14 @@
 //! Generates the topology, and picks links and nodes from it for the other generators.
 //!
 //! A *hub* is linked to each of its *spokes*, and *chords* join random pairs of nodes. Any other node is linked to
-//! its *neighbours*, the nodes with adjacent numbers.
+//! its *neighbours*, the nodes with adjacent numbers. A scenario can list its links instead.
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
+use crate::plan::groups::{BETWEEN, HUBS, LINK_KEYS, LinkRule, Roles, SPOKES};
 use crate::plan::keys;
-use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan, NodeRole};
-use crate::sorted::{SharedSort, SortedSet};
+use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan, NodeRole, Scenario};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::NodeId;
 
 /// The share of link faults that strike between a hub and one of its spokes.
@@ -25,6 +26,9 @@ impl Draft {
     /// Links the nodes, and picks the hubs among them.
     #[doc(hidden)]
     pub fn draw_links(&mut self) {
+        if !self.scenario.network.links.is_empty() {
+            return self.add_listed_links();
+        }
         self.hubs = if self.scenario.flows.is_empty() { self.sample_hubs() } else { self.deal_hubs() };
         let node_count = self.scenario.nodes as u16;
         let mut pairs = SortedSet::new();
@@ -53,6 +57,28 @@ impl Draft {
             }
         }
         self.links = pairs.into_iter().map(|ends| self.sample_link(ends)).collect();
+    }
+
+    /// Adds the links of `links.between`. Random faults and bursts take the nodes of each `to` for hubs.
+    fn add_listed_links(&mut self) {
+        let network = &self.scenario.network;
+        let of_rule = |index| self.scenario.with_own_keys(LINK_KEYS, |shared| LinkRule::key(index, shared));
+        let by_rule = Vec::from_iter((0..network.links.len()).map(of_rule));
+        let links = network.listed_links().into_iter();
+        let links = links.map(|(ends, rule)| self.sample_link_of(&by_rule[rule], ends)).collect();
+        let roles = network.roles();
+        let mut spokes_by_hub = SortedMap::<NodeId, SortedSet<NodeId>>::new();
+        for (from, to) in network.links.iter().flat_map(|rule| rule.pairs(&roles)) {
+            spokes_by_hub.entry(to).or_default().insert(from);
+        }
+        let hub = |((node, spokes), index): ((NodeId, SortedSet<NodeId>), u64)| Hub {
+            node,
+            spokes: spokes.into_iter().collect(),
+            waves_us: Vec::new(),
+            dice: self.dice("hub", index),
+        };
+        self.hubs = spokes_by_hub.into_iter().zip(0..).map(hub).collect();
+        self.links = links;
     }
 
     /// Picks random nodes as hubs, and random other nodes as the spokes of each.
@@ -115,19 +141,44 @@ impl Draft {
     }
 
     /// The role of each node, by id.
-    pub(in crate::plan) fn roles(&self) -> Vec<Option<NodeRole>> {
-        let mut roles = vec![None; self.scenario.nodes as usize + self.more.len()];
+    pub(super) fn role_of_each_node(&self) -> Vec<Option<NodeRole>> {
+        let mut roles = Vec::from_iter(self.scenario.network.members().map(Some));
+        roles.resize(self.scenario.nodes as usize + self.more.len(), None);
+        if self.scenario.network.has_sized_groups() {
+            return roles;
+        }
         for spoke in self.hubs.iter().flat_map(|hub| &hub.spokes) {
-            roles[spoke.index()] = Some(NodeRole::Spoke);
+            roles[spoke.index()] = Some(NodeRole::unnumbered(SPOKES));
         }
         for (hub, index) in self.hubs.iter().zip(0..) {
-            roles[hub.node.index()] = Some(NodeRole::Hub(index));
+            roles[hub.node.index()] = Some(NodeRole::member(HUBS, index));
         }
         roles
     }
 
+    pub(in crate::plan) fn roles(&self) -> Roles {
+        Roles::new(self.role_of_each_node())
+    }
+
+    /// Whether the scenario lists the links between these two nodes, and they have none.
+    pub(in crate::plan) fn is_unlisted_link(&self, (one, other): (NodeId, NodeId)) -> bool {
+        !self.scenario.network.links.is_empty()
+            && u32::from(one.max(other).0) < self.scenario.nodes
+            && !self.are_linked(one, other)
+    }
+
+    /// Samples a link that has the keys of `[links]`.
+    fn sample_link(&self, ends: (NodeId, NodeId)) -> LinkPlan {
+        if self.is_unlisted_link(ends) {
+            let remedy =
+                "a random attack or episode needs a link that is not listed; add it, or use a script";
+            self.report_change(&format!("links beside {BETWEEN}"), 0, 1, remedy);
+        }
+        self.sample_link_of(&self.scenario, ends)
+    }
+
     /// Samples the properties of the link between two nodes, given with the lower id first.
-    fn sample_link(&self, (a, b): (NodeId, NodeId)) -> LinkPlan {
+    fn sample_link_of(&self, scenario: &Scenario, (a, b): (NodeId, NodeId)) -> LinkPlan {
         // Each link has its own random stream, so that its properties do not depend on the other links. The
         // two 16-bit node ids together identify that stream.
         let stream_index = (u64::from(a.0) << 16) | u64::from(b.0);
@@ -137,25 +188,29 @@ impl Draft {
             b,
             // The number distinguishes links between the same two nodes, and this is their only one.
             number: 0,
-            latency_us: self.roll(&keys::LINKS.latency_us, &mut dice),
-            jitter_us: self.roll(&keys::LINKS.jitter_us, &mut dice),
-            bandwidth_bytes_per_s: self.roll(&keys::LINKS.bandwidth_bytes_per_s, &mut dice),
-            channels: self.roll(&keys::LINKS.channels, &mut dice),
+            latency_us: scenario.roll(&keys::LINKS.latency_us, &mut dice),
+            jitter_us: scenario.roll(&keys::LINKS.jitter_us, &mut dice),
+            bandwidth_bytes_per_s: scenario.roll(&keys::LINKS.bandwidth_bytes_per_s, &mut dice),
+            channels: scenario.roll(&keys::LINKS.channels, &mut dice),
             ordered: {
-                let per_mille = self.ordered_per_mille(&mut dice);
+                let per_mille = self.ordered_per_mille_of(scenario, &mut dice);
                 dice.per_mille(per_mille)
             },
-            loss_per_mille: self.thin_share(&keys::LINKS.loss_per_mille, &mut dice),
-            duplicate_per_mille: self.thin_share(&keys::LINKS.duplicate_per_mille, &mut dice),
+            loss_per_mille: self.thin_share_of(scenario, &keys::LINKS.loss_per_mille, &mut dice),
+            duplicate_per_mille: self.thin_share_of(scenario, &keys::LINKS.duplicate_per_mille, &mut dice),
         }
     }
 
     /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
+        self.ordered_per_mille_of(&self.scenario, dice)
+    }
+
+    fn ordered_per_mille_of(&self, scenario: &Scenario, dice: &mut Dice) -> u64 {
         let key = &keys::LINKS.ordered_per_mille;
         // The fault is an unordered channel, so this seed's swarm multiplier (`intensity`) applies to the
         // unordered share. The ordered share is the rest.
-        let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);
+        let unordered_per_mille = 1_000 - scenario.roll::<u64>(key, dice);
         1_000 - self.intensity(key).share(unordered_per_mille)
     }
 
@@ -163,7 +218,11 @@ impl Draft {
     /// testing multiplies it, but does not raise it above 500.
     #[doc(hidden)]
     pub fn thin_share(&self, key: &Key, dice: &mut Dice) -> u16 {
-        self.intensity(key).thin_share(self.roll(key, dice)) as u16
+        self.thin_share_of(&self.scenario, key, dice)
+    }
+
+    fn thin_share_of(&self, scenario: &Scenario, key: &Key, dice: &mut Dice) -> u16 {
+        self.intensity(key).thin_share(scenario.roll(key, dice)) as u16
     }
 
     /// Links two nodes, unless they are linked already.

@@ -183,11 +183,12 @@ fn finish(mut draft: Draft) -> Plan {
     let mut nodes = clocks::generate_nodes(&mut draft);
     draft.set_scripted_clocks(&mut nodes);
     if draft.scenario.records_roles {
-        nodes.iter_mut().zip(draft.roles()).for_each(|(node, role)| node.role = role);
+        nodes.iter_mut().zip(draft.role_of_each_node()).for_each(|(node, role)| node.role = role);
     }
-    let profile = machines::sample_profile(&draft);
-    let disk_model = disk_model::sample(&draft);
-    let processor_model = disk_model::sample_processor(&draft);
+    let profile = machines::sample_profile(&draft, &draft.scenario);
+    let disk_model = disk_model::sample(&draft, &draft.scenario);
+    let processor_model = disk_model::sample_processor(&draft, &draft.scenario);
+    let group_machines = machines::sample_groups(&draft);
     crash_times::sample(&mut draft);
     let crashes = CrashModel { recent_replays: crashes::recent_replays(&draft), ..CrashModel::default() };
     let ending = Ending::sample(&draft);
@@ -218,10 +219,12 @@ fn finish(mut draft: Draft) -> Plan {
         own: draft.own,
         disk_model,
         processor_model,
+        group_machines,
         crashes,
         ending,
         adjusted: adjustments,
         script,
+        flows: scenario.flows.iter().map(|flow| flow.name.to_owned()).collect(),
         log: draft.log,
         ..Plan::new(&scenario.name, scenario.protection, profile)
     };

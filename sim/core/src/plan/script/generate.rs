@@ -140,7 +140,10 @@ impl Draft {
                 }
             }
         }
-        self.add_scripted_links(&entries);
+        if let Err(error) = self.add_scripted_links(&entries) {
+            self.script.traces[error.index].problem = Some(error.problem);
+            return Vec::new();
+        }
         let (sends, others): (Vec<_>, _) = entries.into_iter().partition(|sampled| sampled.kind.is_send());
         self.script.pending = others;
         let sends = Vec::from_iter(sends.iter().flat_map(scripted_actions));

@@ -1,9 +1,11 @@
 //! The links that the entries of a script need, and those that its link faults strike.
 
 use super::Role;
+use super::check::ScriptError;
 use super::nodes::NodeLists;
 use super::sampled::{Sampled, read};
 use crate::plan::Draft;
+use crate::plan::groups::BETWEEN;
 use crate::plan::keys::LINKS;
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -23,10 +25,11 @@ impl Draft {
         self.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]).collect()
     }
 
-    /// Links the nodes of each action, and those of each link fault that would otherwise strike nothing.
-    pub(super) fn add_scripted_links(&mut self, entries: &[Sampled]) {
+    /// Links the nodes of each action, and those of each link fault that would otherwise strike nothing. If the
+    /// scenario lists its links, it fails instead.
+    pub(super) fn add_scripted_links(&mut self, entries: &[Sampled]) -> Result<(), ScriptError> {
         if self.links_on_demand() {
-            return;
+            return Ok(());
         }
         let mut links = self.directed_links();
         for sampled in entries {
@@ -44,11 +47,17 @@ impl Draft {
                 // A nested field, such as `frame.origin`, only identifies something.
                 let fields = sampled.nodes.keys().filter(|name| !name.contains('.'));
                 for peer in fields.filter_map(|name| read(&values, name)).filter(|peer| *peer != relay) {
+                    if self.is_unlisted_link((relay, peer)) {
+                        let [relay, peer] = [relay, peer].map(|node| self.roles().name(node));
+                        let problem = format!("{BETWEEN} has no link from {relay} to {peer}");
+                        return Err(ScriptError { index: sampled.index, problem });
+                    }
                     links.extend([(relay, peer), (peer, relay)]);
                 }
             }
         }
         self.link_all(links);
+        Ok(())
     }
 
     /// The channel of a link that a scripted send uses by default.

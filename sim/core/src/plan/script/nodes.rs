@@ -1,6 +1,7 @@
 //! The names of nodes in scripts, flows and scopes.
 
 use super::{Script, ScriptEntry};
+use crate::plan::groups::{HUBS, Network, OTHERS, Roles, SPOKES};
 use crate::plan::{Dice, Draft, NodeRole};
 use crate::sorted::SortedSet;
 use crate::units::NodeId;
@@ -14,10 +15,9 @@ const MAX_ATTEMPTS: usize = 100;
 #[non_exhaustive]
 pub enum NodeName {
     Id(u16),
-    /// The hub with this index.
-    Hub(u16),
-    Hubs,
-    Spokes,
+    Group(&'static str),
+    /// The node of a group with this index.
+    Member(&'static str, u16),
     All,
     /// A random node of the scenario.
     Any,
@@ -44,11 +44,34 @@ pub enum NodeChoice {
 }
 
 impl NodeName {
-    /// What [`parse`](Self::parse) accepts.
-    pub const SYNTAX: &str = "a node's number from 0, hubs, spokes, all, hub-N, any, receiver, senders, all-senders, sender-N or server";
+    /// What [`parse`](Self::parse) accepts besides the [fixed names](Self::fixed_syntax).
+    pub const OF_SCRIPTS: &str = "any, receiver, senders, all-senders, sender-N or server";
 
-    /// What [`parse_fixed`](Self::parse_fixed) accepts.
-    pub const FIXED_SYNTAX: &str = "a node's number from 0, hubs, spokes, all or hub-N";
+    /// What [`parse_fixed`](Self::parse_fixed) accepts in a network with these groups.
+    pub fn fixed_syntax(groups: &[&str]) -> String {
+        let member = if groups.contains(&HUBS) { "hub-N" } else { "GROUP-N" };
+        format!("a node's number from 0, {}, all or {member}", groups.join(", "))
+    }
+
+    /// Whether a group or a flow can have this name, which must not read as a number or as a member.
+    pub fn is_valid_name(name: &str) -> bool {
+        const MAX_BYTES: usize = 40;
+        let is_allowed =
+            |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_".contains(&byte);
+        let last_word = name.rsplit('-').next().unwrap_or(name);
+        name.len() <= MAX_BYTES
+            && name.starts_with(|letter: char| letter.is_ascii_lowercase())
+            && name.bytes().all(is_allowed)
+            && !last_word.bytes().all(|byte| byte.is_ascii_digit())
+    }
+
+    /// Whether a name already stands for something else, so that no group can have it.
+    pub fn is_reserved(name: &str) -> bool {
+        let is_printed_id = name.strip_prefix('n').is_some_and(|id| id.parse::<u16>().is_ok());
+        is_printed_id
+            || [OTHERS, "hub", "sender"].contains(&name)
+            || !matches!(Self::parse(name), Some(Self::Group(_)))
+    }
 
     pub fn parse(text: &str) -> Option<Self> {
         Some(match text {
@@ -64,55 +87,81 @@ impl NodeName {
         })
     }
 
-    /// Reads the names that depend only on the topology.
+    /// Reads the names that depend only on the topology. The caller checks that their group exists.
     pub fn parse_fixed(text: &str) -> Option<Self> {
-        Some(match text {
-            "hubs" => Self::Hubs,
-            "spokes" => Self::Spokes,
-            "all" => Self::All,
-            _ => match text.strip_prefix("hub-") {
-                Some(index) => Self::Hub(index.parse().ok()?),
-                None => Self::Id(text.parse().ok()?),
-            },
-        })
+        if text == "all" {
+            return Some(Self::All);
+        }
+        if let Ok(id) = text.parse() {
+            return Some(Self::Id(id));
+        }
+        let group = text.rsplit_once('-').filter(|(_, index)| index.parse::<u16>().is_ok());
+        if !Self::is_valid_name(group.map_or(text, |(group, _)| group)) {
+            return None;
+        }
+        let NodeRole { group, index } = NodeRole::parse(text);
+        Some(index.map_or(Self::Group(group), |index| Self::Member(group, index)))
     }
 
-    pub const fn is_role(self) -> bool {
-        matches!(self, Self::Hub(_) | Self::Hubs | Self::Spokes)
+    /// The group that it names, as a whole or by a member.
+    pub const fn group(self) -> Option<&'static str> {
+        if let Self::Group(group) | Self::Member(group, _) = self { Some(group) } else { None }
+    }
+
+    /// Whether it names no group but one of these.
+    pub fn is_among(self, groups: &[&str]) -> bool {
+        self.group().is_none_or(|group| groups.contains(&group))
     }
 
     /// Whether a name from [`parse_fixed`](Self::parse_fixed) stands for this node.
-    pub fn includes(self, node: NodeId, role: Option<NodeRole>) -> bool {
-        match (self, role) {
-            (Self::Id(id), _) => id == node.0,
-            (Self::Hub(index), _) => role == Some(NodeRole::Hub(index)),
-            (Self::All, _) | (Self::Hubs, Some(NodeRole::Hub(_))) | (Self::Spokes, Some(NodeRole::Spoke)) => {
-                true
-            }
-            _ => false,
+    pub fn includes(self, node: NodeId, roles: &Roles) -> bool {
+        match self {
+            Self::Id(id) => id == node.0,
+            Self::Group(group) => roles.group(node) == group,
+            Self::Member(group, index) => roles.index(node) == index && roles.group(node) == group,
+            _ => self == Self::All,
         }
     }
 
-    /// The nodes that any of these fixed names stands for, in ascending order. `roles` has the role of each node.
-    pub(in crate::plan) fn select(names: &[Self], roles: &[Option<NodeRole>]) -> Vec<NodeId> {
-        let nodes = (0..roles.len()).map(|id| NodeId(id as u16));
-        nodes.filter(|node| names.iter().any(|name| name.includes(*node, roles[node.index()]))).collect()
+    /// The nodes that any of these fixed names stands for, in ascending order.
+    pub(in crate::plan) fn select(names: &[Self], roles: &Roles) -> Vec<NodeId> {
+        roles.nodes().filter(|node| names.iter().any(|name| name.includes(*node, roles))).collect()
     }
 
-    /// Fails unless a fixed name stands for a node in a network of this size.
-    pub(in crate::plan) fn check_exists(self, nodes: usize, hubs: usize) -> Result<(), String> {
+    /// Fails unless a fixed name stands for a node in a network of this size. `hubs` counts only if the network
+    /// has no sized groups.
+    pub(in crate::plan) fn check_exists(
+        self,
+        nodes: usize,
+        hubs: usize,
+        network: &Network,
+    ) -> Result<(), String> {
+        if let Self::Id(id) = self
+            && usize::from(id) >= nodes
+        {
+            return Err(format!("there is no node {id}; the nodes are 0 to {}", nodes - 1));
+        }
+        let Some(group) = self.group() else { return Ok(()) };
+        let size =
+            match network.groups.iter().find(|listed| listed.name == group).and_then(|listed| listed.nodes) {
+                Some(size) => usize::from(size),
+                None if !self.is_among(&network.group_names()) => {
+                    return Err(format!("there is no group {group}"));
+                }
+                None if hubs == 0 => {
+                    return Err("there are no hubs; set links.hubs, and use no ring".to_owned());
+                }
+                None if group == SPOKES && hubs >= nodes => {
+                    return Err("there are no spokes; raise nodes or lower links.hubs".to_owned());
+                }
+                None if group == SPOKES => nodes - hubs,
+                None => hubs,
+            };
         match self {
-            Self::Id(id) if usize::from(id) >= nodes => {
-                Err(format!("there is no node {id}; the nodes are 0 to {}", nodes - 1))
-            }
-            _ if self.is_role() && hubs == 0 => {
-                Err("there are no hubs; set links.hubs, and use no ring".to_owned())
-            }
-            Self::Hub(index) if usize::from(index) >= hubs => {
-                Err(format!("there is no hub-{index}; the hubs are hub-0 to hub-{}", hubs - 1))
-            }
-            Self::Spokes if hubs >= nodes => {
-                Err("there are no spokes; raise nodes or lower links.hubs".to_owned())
+            Self::Member(_, index) if usize::from(index) >= size => {
+                let [named, first, last] =
+                    [index, 0, size as u16 - 1].map(|index| NodeRole::member(group, index));
+                Err(format!("there is no {named}; the {group} are {first} to {last}"))
             }
             _ => Ok(()),
         }
@@ -121,12 +170,14 @@ impl NodeName {
     fn resolve(self, draft: &Draft, dice: &mut Dice) -> Result<Vec<NodeId>, String> {
         let steady =
             || draft.steady.as_ref().ok_or("only [traffic] has a receiver and senders; give a number");
-        self.check_exists(draft.scenario.nodes as usize + draft.more.len(), draft.hubs.len())?;
+        let nodes = draft.scenario.nodes as usize + draft.more.len();
+        self.check_exists(nodes, draft.hubs.len(), &draft.scenario.network)?;
         let node = match self {
             Self::Id(id) => NodeId(id),
-            Self::Hub(_) | Self::Hubs | Self::Spokes | Self::All => {
-                return Ok(Self::select(&[self], &draft.roles()));
-            }
+            Self::Member(group, index) => *Self::select(&[self], &draft.roles())
+                .first()
+                .ok_or_else(|| format!("there is no {}", NodeRole::member(group, index)))?,
+            Self::Group(_) | Self::All => return Ok(Self::select(&[self], &draft.roles())),
             Self::Any => NodeId(dice.below(draft.scenario.nodes.into()) as u16),
             Self::Receiver => steady()?.receiver,
             Self::AnySender => *dice.pick(&steady()?.senders).expect("steady traffic has a sender"),

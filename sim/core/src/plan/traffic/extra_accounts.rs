@@ -1,4 +1,5 @@
-//! Which account signs each message of a log that has more senders than a run can have nodes.
+//! Which account signs each message of a node that has several: for a flow, or for a log with more senders than a
+//! run can have nodes.
 
 use super::schedule_of;
 use crate::accounts::SigningAccount;

@@ -4,24 +4,46 @@
 
 use super::TRAFFIC;
 use super::log::sender_nodes;
+use super::routes::{Shape, Topology};
+use crate::plan::groups::{HUBS, Roles, SPOKES};
 use crate::plan::keys::LINKS;
 use crate::plan::script::NodeName;
-use crate::plan::{Draft, Draw, Key, NodeRole, Notation, Scenario};
-use crate::sorted::{SortedMap, SortedSet};
-use crate::units::NodeId;
+use crate::plan::{Draw, Key, NodeRole, Notation, Scenario};
 use groundhog_engine::streams::key::Class;
 
-/// The keys of `[traffic]` that each flow can set for itself.
-pub static FLOW_KEYS: [&Key; 5] =
-    [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.bytes, &TRAFFIC.arrivals, &TRAFFIC.jitter_us];
+/// The accounts on each sending node of a flow. Like the next key, it has no value for all flows.
+pub static ACCOUNTS: Key = Key::new("traffic.accounts", "", 1..=10_000, 1, None);
+
+/// The rate at which new accounts take the place of the oldest, on all sending nodes of a flow together.
+pub static NEW_ACCOUNTS_PER_S: Key = Key {
+    notation: Notation::Decimal,
+    ..Key::new("traffic.new_accounts_per_s", "", 0..=1_000_000_000_000, 0, None)
+};
+
+/// The numbers that each flow can set for itself.
+pub static FLOW_KEYS: [&Key; 7] = [
+    &TRAFFIC.rate_per_s,
+    &TRAFFIC.sender_rate_per_s,
+    &TRAFFIC.bytes,
+    &TRAFFIC.arrivals,
+    &TRAFFIC.jitter_us,
+    &ACCOUNTS,
+    &NEW_ACCOUNTS_PER_S,
+];
 
 /// One entry of `traffic.flows`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flow {
+    /// The user's name for it, or else its index.
+    pub name: &'static str,
     pub from: Vec<NodeName>,
+    /// Its relays, if it has any.
+    pub via: Vec<NodeName>,
     pub to: Vec<NodeName>,
     /// Only streams has classes.
     pub class: Option<Class>,
+    /// Known exactly if the scenario lists its links.
+    pub(super) shape: Option<Shape>,
 }
 
 impl Flow {
@@ -31,58 +53,59 @@ impl Flow {
         Key::of_entry(format!("{}.{index}.{name}", TRAFFIC.flows.path), shared.range.clone(), shared.notation)
     }
 
-    /// Makes `flows` the load of a scenario.
-    pub fn add_all(flows: Vec<Self>, scenario: &mut Scenario) {
+    pub fn named(name: &'static str) -> Self {
+        Self { name, ..Self::default() }
+    }
+
+    /// Makes `flows` the load of a scenario. On failure, returns the index of the first invalid one, with its problem.
+    pub fn add_all(mut flows: Vec<Self>, scenario: &mut Scenario) -> Result<(), (usize, String)> {
+        let listed = Topology::of_listed_links(&scenario.network);
+        for (index, flow) in flows.iter_mut().enumerate() {
+            flow.check(scenario).map_err(|problem| (index, problem))?;
+            let shape = listed.as_ref().map(|topology| topology.shape_of(flow));
+            flow.shape = shape.transpose().map_err(|problem| (index, problem))?;
+        }
         // Other keys have an effect only if this one is not zero.
         scenario.draws.insert(TRAFFIC.flows.path, Draw::Fixed(flows.len() as i64));
         scenario.flows = flows;
         scenario.records_roles = true;
         scenario.drop_random_load();
+        let has_few_messages = |flow: &FlowKeys<'_>| {
+            flow.highest_new_accounts() > flow.highest_rate() && flow.highest_rate() > 0
+        };
+        match FlowKeys::all(scenario).iter().position(has_few_messages) {
+            Some(index) => Err((index, "it has more new accounts than messages".to_owned())),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether both put their messages on the same streams.
+    pub(in crate::plan) fn has_streams_of(&self, other: &Self) -> bool {
+        self.from == other.from && self.to == other.to && self.class == other.class
     }
 
     /// Fails unless every seed of the scenario has its nodes.
-    pub fn check(&self, scenario: &Scenario) -> Result<(), String> {
+    fn check(&self, scenario: &Scenario) -> Result<(), String> {
         let has_ring = scenario.protection.has_ring(scenario);
+        if has_ring && !self.via.is_empty() {
+            return Err("a ring chooses the relays itself; leave out `via`".to_owned());
+        }
         let hub_counts = if has_ring { [0; 2] } else { hub_bounds(scenario) };
         for hubs in hub_counts {
-            for name in self.from.iter().chain(&self.to) {
-                name.check_exists(scenario.nodes as usize, hubs as usize)?;
+            for name in self.from.iter().chain(&self.via).chain(&self.to) {
+                name.check_exists(scenario.nodes as usize, hubs as usize, &scenario.network)?;
             }
             let roles = roles_with_fewest_spokes(scenario, hubs as usize);
             let [receiver] = NodeName::select(&self.to, &roles)[..] else { continue };
             // A group such as `all` may include the receiver, because its other members send.
             let names_receiver = |name: &NodeName| {
-                matches!(name, NodeName::Id(_) | NodeName::Hub(_))
-                    && name.includes(receiver, roles[receiver.index()])
+                matches!(name, NodeName::Id(_) | NodeName::Member(..)) && name.includes(receiver, &roles)
             };
             if self.from.iter().any(names_receiver) || NodeName::select(&self.from, &roles) == [receiver] {
                 return Err(format!("node {} cannot send to itself", receiver.0));
             }
         }
         Ok(())
-    }
-
-    /// Each sender with its receivers: those that it has a link with, or else a random one.
-    pub(super) fn routes(&self, index: usize, draft: &Draft) -> Vec<(NodeId, Vec<NodeId>)> {
-        let roles = draft.roles();
-        let receivers = NodeName::select(&self.to, &roles);
-        let mut linked = SortedMap::<NodeId, SortedSet<NodeId>>::new();
-        for (from, to) in draft.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]) {
-            if receivers.binary_search(&to).is_ok() {
-                linked.entry(from).or_default().insert(to);
-            }
-        }
-        let mut dice = draft.dice("receivers of a flow", index as u64);
-        let mut routes = Vec::new();
-        for from in NodeName::select(&self.from, &roles) {
-            if let Some(neighbours) = linked.get(&from) {
-                routes.push((from, neighbours.iter().copied().collect()));
-                continue;
-            }
-            let others = Vec::from_iter(receivers.iter().copied().filter(|to| *to != from));
-            routes.extend(dice.pick(&others).map(|to| (from, vec![*to])));
-        }
-        routes
     }
 }
 
@@ -92,15 +115,18 @@ fn hub_bounds(scenario: &Scenario) -> [u64; 2] {
     bounds.map(|hubs| scenario.for_nodes(hubs.unsigned_abs()).min(scenario.nodes.into()))
 }
 
-/// The role of each node. The hubs are the first nodes, and their spokes follow.
-fn roles_with_fewest_spokes(scenario: &Scenario, hubs: usize) -> Vec<Option<NodeRole>> {
+/// The role of each node. Without sized groups, the hubs are the first nodes, and their spokes follow.
+fn roles_with_fewest_spokes(scenario: &Scenario, hubs: usize) -> Roles {
+    if scenario.network.has_sized_groups() {
+        return scenario.network.roles();
+    }
     let nodes = scenario.nodes as usize;
     let spokes_per_hub = scenario.get(LINKS.spokes.path).map_or(nodes, |draw| draw.bounds().0 as usize);
     let role = |id: usize| match id.checked_sub(hubs) {
-        None => Some(NodeRole::Hub(id as u16)),
-        Some(spoke) => (spoke < hubs * spokes_per_hub).then_some(NodeRole::Spoke),
+        None => Some(NodeRole::member(HUBS, id as u16)),
+        Some(spoke) => (spoke < hubs * spokes_per_hub).then_some(NodeRole::unnumbered(SPOKES)),
     };
-    (0..nodes).map(role).collect()
+    Roles::new((0..nodes).map(role))
 }
 
 /// The most nodes that these names stand for in any seed.
@@ -108,10 +134,12 @@ fn most_nodes(names: &[NodeName], scenario: &Scenario) -> u64 {
     let nodes = u64::from(scenario.nodes);
     let [fewest_hubs, most_hubs] = hub_bounds(scenario);
     let spokes_per_hub = scenario.get(LINKS.spokes.path).map_or(nodes, |draw| draw.bounds().1.unsigned_abs());
-    let count = |name: &NodeName| match name {
+    let size_of = |name| scenario.network.groups.iter().find(|group| group.name == name)?.nodes;
+    let count = |name: &NodeName| match *name {
         NodeName::All => nodes,
-        NodeName::Hubs => most_hubs,
-        NodeName::Spokes => (most_hubs * spokes_per_hub).min(nodes - fewest_hubs),
+        NodeName::Group(name) if let Some(size) = size_of(name) => size.into(),
+        NodeName::Group(HUBS) => most_hubs,
+        NodeName::Group(_) => (most_hubs * spokes_per_hub).min(nodes - fewest_hubs),
         _ => 1,
     };
     names.iter().map(count).sum::<u64>().clamp(1, nodes)
@@ -160,9 +188,34 @@ impl<'a> FlowKeys<'a> {
     /// The most senders and receivers in any seed.
     pub(crate) fn most_ends(&self) -> [u64; 2] {
         match self.listed() {
+            Some(Flow { shape: Some(shape), .. }) => [shape.senders, shape.receivers],
             Some(flow) => [&flow.from, &flow.to].map(|names| most_nodes(names, self.scenario)),
             None => [self.highest(&TRAFFIC.senders), 1],
         }
+    }
+
+    /// How its routes are spread. Unless the scenario lists its links, each receiver is taken to have its own senders.
+    pub(in crate::plan) fn shape(&self) -> Shape {
+        let [senders, receivers] = self.most_ends();
+        let relays = match self.listed() {
+            Some(Flow { shape: Some(shape), .. }) => return shape.clone(),
+            Some(flow) if !flow.via.is_empty() => Some(most_nodes(&flow.via, self.scenario)),
+            _ => None,
+        };
+        let senders_at_receiver = senders.div_ceil(receivers.min(relays.unwrap_or(receivers)));
+        Shape {
+            senders,
+            receivers,
+            senders_at_receiver,
+            senders_on_connection: if relays.is_some() { senders_at_receiver } else { 1 },
+            routes: senders_at_receiver * receivers,
+            receiver_groups: Vec::new(),
+        }
+    }
+
+    /// The highest rate of new accounts in any seed, in millionths per second.
+    pub(in crate::plan) fn highest_new_accounts(&self) -> u64 {
+        multiplied(self.highest(&NEW_ACCOUNTS_PER_S), self.highest(&TRAFFIC.scale))
     }
 
     /// The most sending nodes in any seed.

@@ -3,8 +3,10 @@
 //! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan. Rates
 //! are stored in millionths of a message per second ([`Notation::ONE`] is one message per second).
 
+use super::accounts::Accounts;
 use super::flows::{FlowKeys, multiplied};
 use super::log::{Log, SENDING_NODES, sender_nodes};
+use super::routes::{Path, Topology};
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, TRAFFIC};
 use crate::plan::generator::adjust::Effect;
@@ -18,6 +20,9 @@ use groundhog_engine::streams::key::Class;
 
 const US_PER_S: u64 = 1_000_000;
 const NS_PER_S: u128 = 1_000_000_000;
+
+/// A schedule's salt has the index of its flow above this bit, and that of its route below.
+pub(super) const FLOW_SHIFT: u32 = 32;
 
 /// The steady load of one seed.
 #[derive(Debug)]
@@ -37,13 +42,13 @@ pub struct Traffic {
 struct Route {
     /// `None` stands for a new node.
     from: Option<NodeId>,
-    to: NodeId,
+    path: Path,
     /// The number of receivers among which the sender divides its messages.
     receivers: u64,
 }
 
 /// Each key has its own random stream, named after its path.
-fn sample_key(draft: &Draft, key: &Key) -> u64 {
+pub(super) fn sample_key(draft: &Draft, key: &Key) -> u64 {
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
@@ -55,6 +60,8 @@ pub struct Sender {
     pub node: NodeId,
     /// The receiving node.
     pub to: NodeId,
+    /// The relay of a flow. Only streams has relays.
+    pub via: Option<NodeId>,
     /// The time of the action.
     pub at_us: u64,
     /// The action's `count`: the number of messages in total, or in flight in a closed loop.
@@ -174,6 +181,7 @@ impl Traffic {
             senders.push(Sender {
                 node: *nodes.entry(index).or_insert_with(|| draft.add_node()),
                 to: receiver,
+                via: None,
                 at_us: self.start_us,
                 count: count as u32,
                 every_us: played_us / count,
@@ -188,31 +196,35 @@ impl Traffic {
 
     fn add_listed_flows(&self, draft: &mut Draft) -> Vec<Sender> {
         let scenario = draft.scenario.clone();
+        let flows = FlowKeys::all(&scenario);
+        let mut accounts = Accounts::new(&flows);
         let mut senders = Vec::new();
         // Every flow sees only the links of the topology, and not those that another flow needs.
-        for (index, keys) in FlowKeys::all(&scenario).into_iter().enumerate() {
-            let by_sender = scenario.flows[index].routes(index, draft);
-            if by_sender.is_empty() {
-                let path = format!("senders of {}.{index}", TRAFFIC.flows.path);
-                draft.report_change(
-                    &path,
-                    1,
-                    0,
-                    "its only sender is its only receiver; change `from` or `to`",
-                );
-            }
+        let topology = Topology::of_draft(draft);
+        for (index, (flow, keys)) in scenario.flows.iter().zip(flows).enumerate() {
+            let mut sender_count = 0;
             let mut routes = Vec::new();
-            for (from, receivers) in &by_sender {
-                let count = receivers.len() as u64;
-                routes.extend(receivers.iter().map(|&to| Route { from: Some(*from), to, receivers: count }));
+            for (from, paths) in topology.paths(flow, draft.dice("receivers of a flow", index as u64)) {
+                let receivers = paths.len() as u64;
+                sender_count += 1;
+                routes.extend(paths.into_iter().map(|path| Route { from: Some(from), path, receivers }));
+                draft.work_limit.check_occurrences(routes.len() as u64);
             }
-            let class = scenario.flows[index].class;
-            let added = self.add_flow(draft, keys, by_sender.len() as u64, &routes);
-            senders.extend(added.into_iter().map(|sender| Sender { class, ..sender }));
+            if routes.is_empty() {
+                let path = format!("senders of {}.{index}", TRAFFIC.flows.path);
+                let remedy = "its only sender is its only receiver or relay; change `from` or `to`";
+                draft.report_change(&path, 1, 0, remedy);
+            }
+            let mut added = self.add_flow(draft, keys, sender_count, &routes);
+            accounts.assign(draft, keys, &mut added);
+            senders.extend(added.into_iter().map(|sender| Sender { class: flow.class, ..sender }));
         }
+        accounts.finish(draft);
         // Members of a ring connect on demand.
         if draft.near.is_empty() {
-            draft.link_all(senders.iter().map(|sender| (sender.node, sender.to)));
+            let first_hops = senders.iter().map(|sender| (sender.node, sender.via.unwrap_or(sender.to)));
+            let second_hops = senders.iter().filter_map(|sender| Some((sender.via?, sender.to)));
+            draft.link_all(first_hops.chain(second_hops));
         }
         senders
     }
@@ -236,7 +248,7 @@ impl Traffic {
         let mut measured_messages = 0;
         for (route, index) in routes.iter().zip(0..) {
             // The salt gives each sender its own random numbers.
-            let salt = flow_number << u32::BITS | index;
+            let salt = flow_number << FLOW_SHIFT | index;
             let interval_ns = template.interval_ns.saturating_mul(route.receivers);
             let mut schedule = Schedule { salt, interval_ns, ..template };
             if schedule.arrivals == Arrivals::Constant {
@@ -266,7 +278,8 @@ impl Traffic {
             let max_every_us = schedule.length_us() / u64::from(count);
             senders.push(Sender {
                 node: route.from.unwrap_or_else(|| draft.add_node()),
-                to: route.to,
+                to: route.path.to,
+                via: route.path.via,
                 at_us: self.start_us,
                 count,
                 every_us: (interval_ns / 1_000).min(max_every_us),
@@ -280,8 +293,8 @@ impl Traffic {
 
     fn add_generated_senders(&self, draft: &mut Draft, receiver: NodeId) -> Vec<Sender> {
         let scenario = draft.scenario.clone();
-        let routes =
-            Vec::from_iter((0..self.senders).map(|_| Route { from: None, to: receiver, receivers: 1 }));
+        let path = Path { via: None, to: receiver };
+        let routes = Vec::from_iter((0..self.senders).map(|_| Route { from: None, path, receivers: 1 }));
         let senders = self.add_flow(draft, FlowKeys::shared(&scenario), self.senders, &routes);
         let remedy = if self.in_flight > 0 {
             "raise traffic.in_flight"

@@ -8,6 +8,7 @@
 //! [`Protection`](crate::protection::Protection) lists [`SECTION`] in its vocabulary, provides an
 //! [`Instrument`](crate::metrics::Instrument), and turns each [`Sender`] of [`Traffic`] into an action.
 
+mod accounts;
 mod check;
 mod conflicts;
 mod extra_accounts;
@@ -15,17 +16,19 @@ mod flows;
 mod generate;
 pub mod log;
 mod logged_flow;
+mod routes;
 pub mod schedule;
 
 pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use conflicts::conflict;
 pub use extra_accounts::ExtraAccounts;
-pub use flows::{FLOW_KEYS, Flow, FlowKeys};
+pub use flows::{ACCOUNTS, FLOW_KEYS, Flow, FlowKeys, NEW_ACCOUNTS_PER_S};
 pub use generate::{Sender, Traffic, has_traffic_section, is_used};
 pub(crate) use logged_flow::LoggedFlow;
+pub(in crate::plan) use routes::Shape;
 
 use crate::plan::keys::{TRAFFIC, TrafficKeys};
-use crate::plan::{Plan, Section};
+use crate::plan::{Action, Plan, Section};
 use crate::units::{NodeId, SimTime};
 use std::ops::Range;
 
@@ -72,4 +75,10 @@ pub fn warmup(plan: &Plan) -> Option<Range<SimTime>> {
         plan.actions.iter().find_map(|action| Some((action.at_us, schedule_of(action)?)))?;
     let end_us = start_us.saturating_add(schedule.warmup_us);
     (start_us < end_us).then(|| SimTime::from_us(start_us)..SimTime::from_us(end_us))
+}
+
+/// The index in [`Plan::flows`] of the flow that an action belongs to.
+pub(crate) fn flow_of(plan: &Plan, action: &Action) -> Option<usize> {
+    let index = (schedule_of(action)?.salt >> generate::FLOW_SHIFT) as usize;
+    (index < plan.flows.len()).then_some(index)
 }

@@ -158,13 +158,14 @@ impl Machine for SimMachine {
     fn charge(&self, work: Work) -> BoxFuture<'static, ()> {
         let (node, life) = (self.node, self.life);
         Box::pin(Wait::new(self.shared.clone(), move |world| {
-            world.start_busy(node, life, cost_ns(&work, &world.plan.profile.costs))
+            world.start_busy(node, life, cost_ns(&work, world.plan.machine(node).costs))
         }))
     }
 
     fn charge_admission(&self) -> Option<BoxFuture<'static, ()>> {
         let (node, life) = (self.node, self.life);
-        let cost_ns = self.shared.try_with(|world| world.plan.processor_model().admission_ns)?;
+        let cost_ns =
+            self.shared.try_with(|world| world.plan.machine(node).processor_model().admission_ns)?;
         // Even a wait of no time would let other tasks run, and so change the runs of plans without this cost.
         if cost_ns == 0 {
             return None;

@@ -57,7 +57,7 @@ impl Storage {
     pub fn new(plan: &Arc<Plan>, store_root: DiskPath) -> Self {
         Self {
             plan: Arc::clone(plan),
-            disks: plan.nodes.iter().map(|_| new_disk(plan, &store_root)).collect(),
+            disks: plan.nodes.iter().map(|node| new_disk(plan, node.id, &store_root)).collect(),
             store_root,
             calls: Slots::default(),
             queues: SortedMap::new(),
@@ -97,7 +97,7 @@ impl Storage {
 }
 
 /// A node's disk before its first boot.
-fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
+fn new_disk(plan: &Plan, node: NodeId, store_root: &DiskPath) -> Disk {
     let capacity = plan.profile.disk_capacity_bytes;
     let mut disk = Disk::new(DiskConfig {
         profile: plan.profile.disk,
@@ -108,7 +108,7 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
     });
     // Count the records of the store for its metrics.
     disk.count_files(store_root.clone(), |name| matches!(FileName::parse(name), FileName::Record(_)));
-    if let Some(model) = plan.disk_model() {
+    if let Some(model) = plan.machine(node).disk_model {
         disk.set_model(model, plan.seed);
     }
     disk.legacy = plan.crashes.legacy;

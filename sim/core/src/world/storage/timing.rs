@@ -98,7 +98,7 @@ impl Storage {
         }
         let class = call.queue_class();
         // A depth of 0 means that the disk serves any number of calls at once.
-        let depth = match self.plan.disk_model() {
+        let depth = match self.plan.machine(call.node).disk_model {
             Some(model) if is_flush(class) => model.concurrent_flushes(),
             Some(model) => model.queue_depth,
             None => 0,
@@ -132,7 +132,7 @@ impl Storage {
         let call = self.call(completed);
         let node = call.node;
         let class = call.queue_class();
-        if let Some(model) = self.plan.disk_model()
+        if let Some(model) = self.plan.machine(node).disk_model
             && model.flush_name_ns > 0
             && matches!(class, DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove)
         {
@@ -140,7 +140,8 @@ impl Storage {
             queues.unflushed_names_ns = queues.unflushed_names_ns.saturating_add(model.flush_name_ns);
         }
         let Some(queues) = self.queues.get_mut(&node) else { return };
-        let merge = is_flush(class) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
+        let merge =
+            is_flush(class) && self.plan.machine(node).disk_model.is_some_and(|model| model.merge_flushes);
         if let Some(group) = queues.queue_for(class).release(completed, merge) {
             self.serve(&group, context);
         }
@@ -171,7 +172,8 @@ impl Storage {
 
     /// The time that a service takes if it starts now, with the machine's stalls.
     fn with_stalls(&self, node: NodeId, now: SimTime, service_ns: u64) -> u64 {
-        let Some(model) = self.plan.disk_model().filter(|model| !is_default(&model.stalls)) else {
+        let Some(model) = self.plan.machine(node).disk_model.filter(|model| !is_default(&model.stalls))
+        else {
             return service_ns;
         };
         let phase =
@@ -184,9 +186,9 @@ impl Storage {
     /// The kernel prefers a thread that has slept, so the calls delay the node's tasks rather than wait for them.
     /// But a flush ends a request of a real store, whose task then needs a core.
     fn spend_processor_time(&mut self, group: &[SlotKey], context: &mut ServiceContext<'_>) -> u64 {
-        let model = self.plan.processor_model();
         let call = self.call(group[0]);
         let node = call.node;
+        let model = self.plan.machine(node).processor_model();
         let is_flush = is_flush(call.queue_class());
         let cost_ns = model.disk_cost_ns(call.queue_class());
         if cost_ns == 0 {
@@ -216,7 +218,7 @@ impl Storage {
         let first = self.call(group[0]);
         let node = first.node;
         let first_ns = first.latency_ns(&self.plan, self.disk(node));
-        let ns_per_merged_flush = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
+        let ns_per_merged_flush = self.plan.machine(node).disk_model.map_or(0, |model| model.merged_flush_ns);
         let merged_flushes = group.len() as u64 - 1;
         let mut latency_ns = first_ns + ns_per_merged_flush * merged_flushes;
         if first.queue_class() == DiskOperation::FlushDirectory
@@ -236,7 +238,7 @@ impl DiskCall {
 
     /// Shortens the time of a full flush if this call flushes only data.
     fn scale_flush_ns(&self, plan: &Plan, ns: u64) -> u64 {
-        let per_mille = plan.disk_model().and_then(|model| model.flush_data_per_mille);
+        let per_mille = plan.machine(self.node).disk_model.and_then(|model| model.flush_data_per_mille);
         match (&self.request, per_mille) {
             (Request::Basic(DiskRequest::FlushData { .. }), Some(per_mille)) => {
                 ns * u64::from(per_mille.get()) / 1_000
@@ -259,9 +261,10 @@ impl DiskCall {
 
     /// The service time, without faults or queueing.
     pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
-        let latency = &plan.profile.disk_latency;
+        let machine = plan.machine(self.node);
+        let latency = machine.disk_latency;
         let default_model = DiskModel::default();
-        let model = plan.disk_model().unwrap_or(&default_model);
+        let model = machine.disk_model.unwrap_or(&default_model);
         let transferred_bytes = self.transferred_bytes(disk);
         let transfer_ns = transferred_bytes
             .map_or(0, |bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));

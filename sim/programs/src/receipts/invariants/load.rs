@@ -201,7 +201,8 @@ impl Judge for LoadFalls {
         // receipt waits for all of those signatures.
         let config: Config = plan.config.read_validated();
         let max_waiting_sends = config.waits as u64;
-        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(max_waiting_sends);
+        self.max_signing_ns =
+            plan.slowest(|machine| machine.costs.signature_ns).saturating_mul(max_waiting_sends);
         self.seen_capacity = config.seen_capacity.get() as u64;
     }
 

@@ -78,10 +78,12 @@ fn batch_ns(plan: &Plan, frames: u64, frame_bytes: u64) -> u64 {
 
 /// The time to verify, hash, decode and handle one frame.
 fn frame_work_ns(plan: &Plan, frame_bytes: u64) -> u64 {
-    let costs = &plan.profile.costs;
     let frame_kib = frame_bytes.div_ceil(1_024);
-    VERIFICATIONS_PER_FRAME * costs.verification_ns
-        + frame_kib * (HASHES_PER_FRAME * costs.hash_kib_ns + costs.code_kib_ns)
-        + plan.processor_model().admission_ns
-        + costs.handler_ns
+    plan.slowest(|machine| {
+        let costs = machine.costs;
+        VERIFICATIONS_PER_FRAME * costs.verification_ns
+            + frame_kib * (HASHES_PER_FRAME * costs.hash_kib_ns + costs.code_kib_ns)
+            + machine.processor_model().admission_ns
+            + costs.handler_ns
+    })
 }

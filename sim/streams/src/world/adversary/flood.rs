@@ -19,7 +19,7 @@ use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 
 /// The name of a flood frame adds this to its sequence, to keep it above any sequence of the workload.
-const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;
+pub(in crate::world) const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;
 
 /// A mail flood's party number is this plus the id of its action.
 const FIRST_MAIL_PARTY: u32 = 1 << 20;

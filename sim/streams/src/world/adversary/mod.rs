@@ -6,6 +6,8 @@
 mod flood;
 mod replay;
 
+pub(super) use flood::FIRST_FLOOD_SEQUENCE;
+
 pub(super) use replay::{AcceptedFrame, Recorder};
 
 use super::attacks;

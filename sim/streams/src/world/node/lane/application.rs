@@ -225,7 +225,7 @@ impl SimLane<'_> {
     async fn spend_handler_time(&self) {
         let Process { node, life, .. } = *self.process;
         let shared = self.process.machine.shared();
-        let handler_ns = self.process.plan.profile.costs.handler_ns;
+        let handler_ns = self.process.plan.machine(node).costs.handler_ns;
         Wait::new(shared.clone(), move |world| world.start_busy(node, life, handler_ns)).await;
     }
 }

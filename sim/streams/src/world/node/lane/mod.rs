@@ -10,6 +10,7 @@ mod checks;
 use super::Process;
 use super::events::Admission;
 use crate::conformance::verification::frames::Expected;
+use crate::world::flood_work::Taken;
 use crate::world::mail::MailId;
 use crate::world::prelude::*;
 use groundhog_engine::streams::chunks::Envelope;
@@ -59,6 +60,7 @@ struct TrackedFrame {
     inbound: Box<Inbound>,
     /// Its position among the lane's frames, from 1.
     position: u64,
+    taken: Taken,
     /// When the application's timeout for its admission expires, if it has one.
     deadline: OnceLock<MonotonicNs>,
     /// Set if it is the chunk that has completed a message.
@@ -94,7 +96,8 @@ impl Transport for SimLane<'_> {
             self.process.apply_connection_changes();
         }
         // A hostile peer sends chunks even if no honest one does.
-        let now = self.process.with_world(|world| world.wall_now(node));
+        let (now, taken) =
+            self.process.with_world(|world| (world.wall_now(node), world.begin_frame_work(node)));
         self.process.reassembly_model().remove_expired(now);
         let route = if inbound.is_mail {
             EngineRoute::Hold
@@ -110,6 +113,7 @@ impl Transport for SimLane<'_> {
         let frame = TrackedFrame {
             inbound,
             position,
+            taken,
             deadline: OnceLock::new(),
             last_chunk: None,
             admission: None,
@@ -141,7 +145,11 @@ impl Transport for SimLane<'_> {
         if let Some(expected) = frame.expected {
             self.check_release(expected, frame.forwarded.get().map(|frames| frames.as_slice()));
         }
-        self.process.if_alive(|world| world.finish_inbound(self.process.node, &frame.inbound));
+        let node = self.process.node;
+        self.process.if_alive(|world| {
+            world.end_frame_work(node, &frame.inbound.tag, frame.taken);
+            world.finish_inbound(node, &frame.inbound);
+        });
     }
 
     fn forward(&self, frame: &TrackedFrame, payload: Payload) {
