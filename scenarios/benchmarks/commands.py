@@ -45,6 +45,11 @@ def write_script(folder: Path, faults: int) -> str:
     return f"{folder}/script.toml"
 
 
+def write_fleet(_folder: Path, kiosks: int) -> str:
+    gateways = f"--set groups.gateways.nodes={max(2, kiosks // 40)}"
+    return f"fleet --set groups.kiosks.nodes={kiosks} {gateways}"
+
+
 INPUTS = (
     Input(
         "nodes",
@@ -62,6 +67,7 @@ INPUTS = (
         ),
     ),
     Input("rows of a log", 20_000, write_log, ("size {}", "plan {}")),
+    Input("kiosks", 24, write_fleet, ("size {} --vary traffic.scale=1..100", "size {}")),
     Input("scripted faults", 500, write_script, ("run {} --out OUT/a", "plan {}")),
 )
 

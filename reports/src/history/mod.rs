@@ -14,7 +14,7 @@ use crate::totals::Totals;
 use groundhog_core::figures::{LimitUse, Shape};
 use groundhog_core::latency::{LADDER, Latency, percentile};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of one nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,10 +198,11 @@ impl<'h> FailurePeriod<'h> {
     /// may have skipped the check, so it shows no good commit.
     pub fn find(nights: &'h [NightlyRun], name: &str) -> Option<Self> {
         let has_failure = |night: &NightlyRun| night.saw(name).is_some();
-        let has_bad_commit = |night: &NightlyRun| {
-            night.commit.is_some()
-                && nights.iter().any(|other| other.commit == night.commit && has_failure(other))
-        };
+        let bad_commits = BTreeSet::from_iter(
+            nights.iter().filter(|night| has_failure(night)).flat_map(|night| &night.commit),
+        );
+        let has_bad_commit =
+            |night: &NightlyRun| night.commit.as_ref().is_some_and(|commit| bad_commits.contains(commit));
         let last_failing = nights.iter().rposition(has_failure)?;
         let is_good = |night: &NightlyRun| {
             let has_finished = !night.failures.iter().any(RecordedFailure::is_unfinished_work);

@@ -3,7 +3,7 @@
 //! A line joins neighbouring groups directly. Any other kind of link leaves its upper group on the right.
 
 use crate::format::{counted, percentage};
-use crate::sections::network::rate;
+use crate::overview::per_second;
 use groundhog_core::metrics::Readings;
 use groundhog_core::outcome::measurements::{GroupUse, LinkUse, PER_MILLE};
 use maud::{Html, html};
@@ -47,6 +47,12 @@ impl Edge {
     fn is_busy(&self) -> bool {
         self.used.busiest >= Some(BUSY_SHARE)
     }
+}
+
+/// The rate of something that was counted in the measured time.
+fn rate(measured: &Readings<'_>, times: u64) -> String {
+    let window_us = measured.throughput.map_or(0, |throughput| throughput.window_us);
+    per_second(times as f64 * 1e6 / window_us.max(1) as f64)
 }
 
 pub(super) fn drawing(measured: &Readings<'_>) -> Html {

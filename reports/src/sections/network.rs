@@ -3,18 +3,12 @@
 use super::style::StyledCell;
 use super::{Section, latency_table};
 use crate::format::count;
-use crate::overview::per_second;
 use groundhog_core::metrics::readings::{FlowResult, Readings};
 use groundhog_core::outcome::measurements::{GroupUse, PER_MILLE};
+use groundhog_core::plan::groups::node_name;
 
 pub(crate) const FLOWS: &str = "flows";
 pub(crate) const GROUPS: &str = "groups";
-
-/// The rate of something that was counted in the measured time.
-pub(crate) fn rate(measured: &Readings<'_>, times: u64) -> String {
-    let window_us = measured.throughput.map_or(0, |throughput| throughput.window_us);
-    per_second(times as f64 * 1e6 / window_us.max(1) as f64)
-}
 
 pub(crate) fn flow_table(measured: &Readings<'_>) -> Option<Section> {
     let latencies = latency_table(measured.flow_latency?, |latency| &latency.from_intended);
@@ -44,15 +38,13 @@ pub(crate) fn group_table(measured: &Readings<'_>) -> Option<Section> {
     };
     let row = |(name, group): (&'static str, &GroupUse)| {
         let (gauge, used) = group.fullest().unwrap_or(("-", Default::default()));
-        let texts =
-            [name.to_owned(), count(group.nodes), rate(measured, group.received), group.busiest_node(name)];
+        let texts = [name.to_owned(), count(group.nodes), node_name(name, group.busiest as u16)];
         let mut cells = Vec::from(texts.map(StyledCell::from));
         cells.extend([Some(group.processor), Some(group.disk), group.link].map(share));
         cells.extend([gauge.to_owned().into(), StyledCell::percentage(used.most, used.limit)]);
         cells
     };
-    let headings =
-        vec!["group", "nodes", "received", "busiest", "CPU", "disk", "link", "fullest limit", "used"];
+    let headings = vec!["group", "nodes", "busiest", "CPU", "disk", "link", "fullest limit", "used"];
     let table = Section::styled(headings, groups.into_iter().map(row).collect())
         .with_id_and_title(GROUPS, "Groups")
         .with_note("Each share is the highest of any node of the group.");

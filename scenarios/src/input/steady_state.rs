@@ -176,7 +176,7 @@ pub fn cycle_after_script(scenario: &Scenario, checks: &[Check]) -> Option<(&'st
     let last_start_ms = entries.iter().map(start_us).max()?.unsigned_abs() / 1_000;
     let load = Load::of(scenario);
     let mut cycles = load.cycles();
-    cycles.retain(|cycle| checks.iter().any(|check| is_at_risk(check, cycle)));
+    cycles.retain(|cycle| !cycle.is_computed && checks.iter().any(|check| is_at_risk(check, cycle)));
     let slowest = cycles.iter().map(|cycle| (cycle.name, whole_ms(cycle.fill_s))).max_by_key(|(_, ms)| *ms);
     slowest.filter(|(_, fill_ms)| *fill_ms > last_start_ms.max(Lengths::of(&load).warmup_ms))
 }

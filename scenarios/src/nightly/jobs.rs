@@ -180,7 +180,7 @@ impl Worker<'_> {
             let long_job = results.timing.oldest_job().filter(|(_, time)| *time >= LONG_JOB);
             let describe =
                 |(name, time): (String, Duration)| format!("{name} has taken {} s", time.as_secs());
-            progress.name_long_step(long_job.map(describe), failed_runs);
+            progress.name_long_step(long_job.map(describe));
             // This watcher requests no stop.
             false
         };

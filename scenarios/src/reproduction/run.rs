@@ -121,6 +121,11 @@ impl Arguments {
         if self.require.iter().any(Requirement::names_recovery) {
             targets.iter_mut().for_each(|target| target.probes_recovery = Some(true));
         }
+        if let [only] = &targets[..]
+            && let Some(scenario) = only.as_scenario()
+        {
+            Requirement::check_scopes(&self.require, scenario).map_err(|why| format!("--require {why}"))?;
+        }
         let is_single_run = self.is_single_run(&targets);
         for target in &mut targets {
             if target.swarm && target.pristine {

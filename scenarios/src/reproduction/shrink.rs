@@ -1,6 +1,6 @@
 //! `groundhog shrink`: reduces a failing plan to a minimal case.
 //!
-//! It runs the plan once to choose the invariant, shrinks the plan for as long as that invariant stays
+//! It runs the plan, or the start of a long one, to choose the invariant, shrinks the plan for as long as that invariant stays
 //! violated, and writes the minimal case and its timeline. The violation is then reported as a failure, so
 //! success has exit code 1.
 
@@ -8,33 +8,40 @@ use crate::error::Result;
 use crate::input::arguments::parse_invariant;
 use crate::input::durations::parse_real_time;
 use crate::input::targets;
+use crate::process::clock::Instant;
 use crate::process::external::with_program;
 use crate::process::invocation::command;
+use crate::process::print::progress::Progress;
 use crate::process::print::text;
-use crate::runner::campaign::signals;
-
 use crate::results::exit::{WriteErrors, check_writable, print_failures, print_with_statistics};
+use crate::runner::campaign::monitor::run_with_watcher;
+use crate::runner::campaign::signals;
 use crate::runner::explanation::{Explanation, add_findings, severity};
 use crate::runner::failures::violation_failure;
 use crate::runner::options::{Jobs, Polls};
-use crate::runner::recording::simulate_or_record;
+use crate::runner::recording::{Recording, simulate_or_record};
 use crate::runner::shrinking::{self, Budget, Criterion, FirstRun, ShrunkPlan, folder_of};
 use crate::runner::simulate::RunSettings;
 use clap::Args;
-use groundhog_core::explore::shrink::ShrinkError;
+use groundhog_core::explore::shrink::{ShrinkError, Size};
 use groundhog_core::words::count;
+use groundhog_reports::folder::atomic_write::write_files;
 use groundhog_reports::format::hex;
 use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure};
-use groundhog_sim::outcome::{Cut, Outcome};
+use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 const EXITS: &str = "Exit codes:\n  1  the plan was shrunk, or is already minimal\n  2  invalid arguments or plan, \
          or the plan violates no invariant\n  3  a run was stopped by a limit\n  4  the original or the \
          shrunk plan is not deterministic";
+
+/// How long work may continue after the time limit or an interrupt.
+const GRACE: Duration = Duration::from_millis(1_500);
 
 #[derive(Args)]
 #[command(after_help = EXITS)]
@@ -72,29 +79,33 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             Failure::new(Exit::Incomplete, path, message).repeat(with_program(command(["run", path])));
         Ok(print_failures(&[failure], *json))
     };
-    let (outcome, recording) =
-        simulate_or_record(&plan, &RunSettings { max_polls: *max_polls, ..RunSettings::default() })?;
+    let started = Instant::now();
+    let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
+    let original_size = Size::of(&plan);
+    // The default limit is for the search, which needs the result of a first run however long that takes.
+    let first_run_end = arguments.for_time.and_then(|time| started.checked_add(time + GRACE));
+    let (plan, outcome, recording) = run_first(arguments, plan, first_run_end)?;
     if let Some(cut) = &outcome.cut {
         return report_stopped_run(cut);
     }
     let invariant = choose_invariant(arguments, &plan, &outcome)?;
 
-    let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
+    let time = if arguments.for_time.is_some() { time.saturating_sub(started.elapsed()) } else { time };
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
-    let on_forced_exit = || {
-        text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
-        Exit::Incomplete
-    };
+    // How often an external program fails is measured in many further runs.
+    let grace = if plan.protection.is_external() { shrinking::GRACE } else { GRACE };
+    let on_forced_exit = |smallest: &Plan| write_unconfirmed(smallest, invariant, &out_file, *json);
     // The shrinker reuses the result of the run above, and compares fingerprints with it to detect
     // nondeterminism.
     let recording = recording.map(Arc::new);
     let first_run = FirstRun { fingerprint: Some(outcome.fingerprint), recording: recording.clone() };
-    let minimal_case = match shrinking::shrink_from(
+    let mut minimal_case = match shrinking::shrink_with_grace(
         &plan,
         invariant,
         first_run,
         Criterion::VIOLATION,
         &budget,
+        grace,
         &on_forced_exit,
     ) {
         Ok(minimal_case) => minimal_case,
@@ -107,8 +118,48 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             return Ok(print_failures(&[failure], *json));
         }
     };
+    minimal_case.shrunk.from = original_size;
     let original = recording.as_ref().and_then(|recording| recording.explanations.get(invariant));
     Ok(write_and_report(arguments, &minimal_case, original, &out_file))
+}
+
+/// Runs the plan until `end` or an interrupt. If a start of a long plan fails already, that takes its place.
+fn run_first(
+    arguments: &Arguments,
+    plan: Plan,
+    end: Option<Instant>,
+) -> Result<(Plan, Outcome, Option<Recording>)> {
+    let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
+    let _progress = Progress::for_single_run(Arc::clone(&run_settings.reached_us), plan.end_us);
+    let poll_stop = || {
+        let is_late = end.is_some_and(|end| Instant::now() >= end) && !plan.protection.is_external();
+        let must_stop = signals::is_interrupted() || is_late;
+        run_settings.stop.store(must_stop, Ordering::Relaxed);
+        must_stop
+    };
+    let wanted = arguments.invariant.as_ref().or(plan.shows.as_ref());
+    let is_wanted = |violation: &Violation| wanted.is_none_or(|wanted| wanted == violation.invariant);
+    run_with_watcher(GRACE, poll_stop, &|| Exit::Incomplete, || {
+        if let Some((start, outcome)) = shrinking::failing_start(&plan, is_wanted, &run_settings) {
+            return Ok((start, outcome, None));
+        }
+        let (outcome, recording) = simulate_or_record(&plan, &run_settings)?;
+        Ok((plan.clone(), outcome, recording))
+    })
+}
+
+/// Saves a failing plan that there is no time left to run again.
+fn write_unconfirmed(plan: &Plan, invariant: &str, file: &Path, json: bool) -> Exit {
+    let plan = Plan { shows: None, regression: None, ..plan.clone() };
+    let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let failure = match write_files(folder_of(file), &[(name, plan.to_json())]) {
+        Ok(_) => {
+            Failure::new(Exit::Incomplete, invariant, "stopped before the smallest plan so far was confirmed")
+                .repeat(with_program(command(["shrink", &file.display().to_string()])))
+        }
+        Err(error) => Failure::new(Exit::Wrong, "output", error.to_string()),
+    };
+    print_failures(&[failure], json)
 }
 
 /// Writes the minimal case to `file`, and reports its violation as a failure. `original`

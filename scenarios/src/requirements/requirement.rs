@@ -14,6 +14,7 @@ use groundhog_core::outcome::measurements::TimeRange;
 use groundhog_core::program::survey::direct::RequiredMemory;
 use groundhog_core::quantity;
 use groundhog_core::quantity::{Number, QuantityError};
+use groundhog_sim::plan::Scenario;
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 /// Each operator with the orderings that satisfy it. `=` is another spelling of `==`.
@@ -117,6 +118,14 @@ impl Requirement {
             "remembers.packets" if is_packets => Some(RequiredMemory::Packets(least as u64)),
             _ => None,
         }
+    }
+
+    /// Fails if one names a flow or a group that the scenario lacks.
+    pub fn check_scopes(requirements: &[Self], scenario: &Scenario) -> Result<(), String> {
+        requirements.iter().try_for_each(|Self { metric, text, .. }| {
+            let Some(scoped) = &metric.scoped else { return Ok(()) };
+            scoped.scope.check_names_in(scenario).map_err(|why| format!("'{text}': {why}"))
+        })
     }
 
     /// The metrics that runs must measure from their messages to judge these requirements.

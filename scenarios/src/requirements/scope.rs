@@ -11,7 +11,7 @@ use groundhog_core::plan::script::NodeName;
 use groundhog_core::plan::traffic::Flow;
 use groundhog_core::quantity::{Number, Unit, parse_duration};
 use groundhog_sim::metrics::REFUSED_MESSAGES;
-use groundhog_sim::plan::Plan;
+use groundhog_sim::plan::{Plan, Scenario};
 use groundhog_sim::units::{NodeId, SimTime};
 use hdrhistogram::Histogram;
 use std::collections::BTreeSet;
@@ -129,9 +129,23 @@ impl Scope {
         self.nodes().any(|node| node.value.group().is_some())
     }
 
-    /// Fails for a flow or a node of a group that none of `runs` has. The hubs of a scenario may differ between seeds.
+    /// Fails for a flow or a node of a group that none of `runs` has.
     pub fn check_names(&self, runs: &[&Metrics]) -> Result<(), String> {
-        let flows = BTreeSet::from_iter(runs.iter().flat_map(|run| &run.flows).map(|flow| flow.name));
+        let flows = runs.iter().flat_map(|run| &run.flows).map(|flow| flow.name);
+        let groups = runs.iter().flat_map(|run| &run.network.groups).map(|(name, used)| (*name, used.nodes));
+        self.check_among(flows.collect(), &Vec::from_iter(groups))
+    }
+
+    /// Like [`Self::check_names`], before any run.
+    pub fn check_names_in(&self, scenario: &Scenario) -> Result<(), String> {
+        let size_of = |name| scenario.network.groups.iter().find(|group| group.name == name)?.nodes;
+        let names = scenario.network.group_names().into_iter();
+        let groups = names.map(|name| (name, size_of(name).map_or(u64::MAX, u64::from)));
+        self.check_among(scenario.flows.iter().map(|flow| flow.name).collect(), &Vec::from_iter(groups))
+    }
+
+    /// `groups` has the number of nodes of each. The hubs of a scenario may differ between seeds.
+    fn check_among(&self, flows: BTreeSet<&str>, groups: &[(&'static str, u64)]) -> Result<(), String> {
         if let Some(Condition { value: flow, .. }) = &self.flow
             && !flows.contains(flow.as_str())
         {
@@ -142,15 +156,15 @@ impl Scope {
             };
             return Err(format!("unknown flow `{flow}`: {known}"));
         }
-        let groups = || runs.iter().flat_map(|run| &run.network.groups);
         for Condition { value: name, is_negated } in self.nodes() {
             let Some(group) = name.group().filter(|group| is_negated || ![HUBS, SPOKES].contains(group))
             else {
                 continue;
             };
             let index = if let NodeName::Member(_, index) = name { Some(index) } else { None };
-            if !groups().any(|(known, used)| *known == group && u64::from(index.unwrap_or(0)) < used.nodes) {
-                let mut known = Vec::from_iter(BTreeSet::from_iter(groups().map(|(known, _)| *known)));
+            if !groups.iter().any(|(known, nodes)| *known == group && u64::from(index.unwrap_or(0)) < *nodes)
+            {
+                let mut known = Vec::from_iter(BTreeSet::from_iter(groups.iter().map(|(known, _)| *known)));
                 known.retain(|known| *known != OTHERS);
                 let expected =
                     NodeName::fixed_syntax(if known.is_empty() { &[HUBS, SPOKES] } else { &known });

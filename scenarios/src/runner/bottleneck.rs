@@ -66,25 +66,38 @@ pub fn find(
         let repeat = |(upgrade, metrics)| Repeat { upgrade, gain: gain(original, &metrics, checks), metrics };
         Some(Vec::from_iter(upgrades.into_iter().zip(measure(plans)?).map(repeat)))
     };
-    // An external program has one processor time for all its nodes.
-    let parts =
-        if plan.protection.is_external() { Vec::new() } else { busy_parts(&original.network, candidates) };
-    let (of_lanes, of_hardware): (Vec<Upgrade>, Vec<Upgrade>) = candidates
-        .iter()
-        .map(|resource| Upgrade::from(*resource))
-        .partition(|upgrade| matches!(upgrade.resource, Resource::LaneWindow | Resource::Latency));
-    let mut repeats =
-        try_all([if parts.is_empty() { &of_hardware[..] } else { &parts }, &of_lanes].concat())?;
-    if !parts.is_empty() && most_helpful(original, &repeats).is_none() {
-        repeats.extend(try_all(of_hardware)?);
+    let [first, if_none_helps] = upgrades(plan, original, candidates);
+    let mut repeats = try_all(first)?;
+    if !if_none_helps.is_empty() && most_helpful(original, &repeats).is_none() {
+        repeats.extend(try_all(if_none_helps)?);
     }
     let lane_window = plan.with_twice(Resource::LaneWindow.into()).and_then(|plan| plan.lane_window());
-    let completed = |metrics: &Metrics| (goodput(metrics) * metrics.measured_s).round() as u64;
     Some(Bottleneck {
         best: most_helpful(original, &repeats),
         lane_window,
         completed: repeats.iter().map(|repeat| (repeat.upgrade, completed(&repeat.metrics))).collect(),
     })
+}
+
+/// The upgrades of these resources to try first, and those to try if none of them helps.
+pub fn upgrades(plan: &Plan, original: &Metrics, resources: &[Resource]) -> [Vec<Upgrade>; 2] {
+    // An external program has one processor time for all its nodes.
+    let parts =
+        if plan.protection.is_external() { Vec::new() } else { busy_parts(&original.network, resources) };
+    let (of_lanes, of_hardware): (Vec<Upgrade>, Vec<Upgrade>) = resources
+        .iter()
+        .map(|resource| Upgrade::from(*resource))
+        .partition(|upgrade| matches!(upgrade.resource, Resource::LaneWindow | Resource::Latency));
+    if parts.is_empty() {
+        [[of_hardware, of_lanes].concat(), parts]
+    } else {
+        [[parts, of_lanes].concat(), of_hardware]
+    }
+}
+
+/// The deliveries inside the measured time.
+pub fn completed(metrics: &Metrics) -> u64 {
+    (goodput(metrics) * metrics.measured_s).round() as u64
 }
 
 /// The upgrades of single groups and kinds of link that are worth a run.

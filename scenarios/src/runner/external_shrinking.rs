@@ -15,7 +15,7 @@ use crate::runner::explanation::Explanation;
 use crate::runner::recording::Recording;
 use crate::runner::simulate::RunSettings;
 use groundhog_core::explore::shrink::{
-    CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_with_hints,
+    CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, shrink_with_hints,
 };
 use groundhog_core::world::checks::liveness::experiment::plan_without_excuses;
 use groundhog_exec::{OperationLog, with_short_wait};
@@ -196,7 +196,7 @@ impl Runner for HurriedRunner<'_> {
         self.inner.run(invariant, plan)
     }
 
-    fn at(&mut self, smallest: Size, runs: u64) {
+    fn at(&mut self, smallest: &Plan, runs: u64) {
         self.inner.at(smallest, runs);
     }
 }
@@ -244,7 +244,7 @@ impl Runner for RetryingRunner<'_> {
         self.inner.run(invariant, plan)
     }
 
-    fn at(&mut self, smallest: Size, runs: u64) {
+    fn at(&mut self, smallest: &Plan, runs: u64) {
         self.inner.at(smallest, runs);
     }
 }

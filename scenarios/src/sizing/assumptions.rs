@@ -7,6 +7,7 @@ use crate::input::streams_keys;
 use crate::requirements::metrics::Metrics;
 use groundhog_core::metrics::capacity::fault_size::FaultSize;
 use groundhog_core::plan::cycles::Load;
+use groundhog_core::plan::groups::Group;
 use groundhog_core::plan::keys::{CLOCKS, TRAFFIC};
 use groundhog_core::plan::series::Series;
 use groundhog_core::plan::traffic::log::{Log, Resolution};
@@ -203,9 +204,11 @@ fn describe_arrivals(scenario: &Scenario) -> &'static str {
 }
 
 fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
-    let per_mille = max_value(scenario, CLOCKS.skewed_per_mille.path);
+    let per_mille = scenario.distribution(key_of(scenario, CLOCKS.skewed_per_mille.path)?).bounds().1;
     if per_mille <= 0 {
-        return None;
+        let has_skew = |group: &&Group| max_value(scenario, group.key(&CLOCKS.skewed_per_mille).path) > 0;
+        let groups = Vec::from_iter(scenario.network.groups.iter().filter(has_skew).map(|group| group.name));
+        return (!groups.is_empty()).then(|| format!("Clock errors in {}.", groups.join(" and ")));
     }
     let percent = per_mille as f64 / 10.0;
     let clocks = match keyword_value(scenario, "clocks.target")?.as_str() {

@@ -31,7 +31,7 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
         text += &format!(" Full: {}.", full.join(", "));
     } else if let Some(limit) = limit {
         text += &format!(" Reached: {}.", limit.names());
-    } else if !trial.is_bound_by_lanes() && refusal.is_none() {
+    } else if !trial.is_bound_by_lanes() && refusal.is_none() && trial.ending.overflow.is_none() {
         text += " No table or quota is exhausted.";
     }
     if let Some(reason) = refusal {

@@ -9,6 +9,7 @@ use crate::requirements::metrics::{Metric, Metrics};
 use crate::requirements::requirement::Check;
 use crate::sizing::levels::Series;
 use groundhog_core::plan::keys::TRAFFIC;
+use groundhog_reports::format::measurement;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::plan::Scenario;
 use groundhog_sim::protection::Protected;
@@ -21,14 +22,18 @@ pub struct Ending {
     pub is_overloaded: bool,
     /// Runs without a delivery meet many requirements.
     pub delivers_nothing: bool,
-    limits: Vec<SizedLimit>,
-    protection: Option<Protected>,
+    /// A flow of which too large a share is refused, although that may be small among all messages.
+    pub refused_flow: Option<(&'static str, f64)>,
+    /// The highest share of its capacity that a rising limit will reach.
+    pub fullest_share: f64,
+    pub(super) limits: Vec<SizedLimit>,
+    pub(super) protection: Option<Protected>,
 }
 
 #[derive(Clone, Copy)]
 pub struct Overflow {
     pub key: &'static str,
-    at_s: f64,
+    pub at_s: f64,
     /// The share of the entries that will find no room.
     pub lost_share: f64,
 }
@@ -53,6 +58,12 @@ impl Ending {
             Some(Overflow { key: limit.path, at_s, lost_share: 1.0 - capacity as f64 / limit.peak() as f64 })
         });
         let overflow = overflows.min_by(|left, right| left.at_s.total_cmp(&right.at_s));
+        let rising = limits
+            .iter()
+            .filter(|limit| limit.rise.is_some())
+            .filter_map(|limit| metrics.use_of(limit.gauge()?));
+        let fullest_share =
+            rising.map(|used| used.most as f64 / used.limit.max(1) as f64).fold(0.0, f64::max);
         let protection = scenario.protection;
         settle_footprint(metrics, protection);
         let is_overloaded = metrics.is_overloaded;
@@ -60,6 +71,8 @@ impl Ending {
             overflow,
             is_overloaded,
             delivers_nothing: metrics.delivers_nothing(),
+            refused_flow: None,
+            fullest_share,
             limits,
             protection: Some(protection),
         }
@@ -73,6 +86,9 @@ impl Ending {
         }
         if self.is_overloaded {
             symptoms.push("the backlog keeps growing".to_owned());
+        }
+        if let Some((flow, share)) = self.refused_flow {
+            symptoms.push(format!("{}% of flow {flow} is refused", measurement(100.0 * share)));
         }
         if let Some(Overflow { key, at_s, .. }) = self.overflow {
             symptoms.push(format!("{key} will be exceeded after about {} of such traffic", elapsed(at_s)));

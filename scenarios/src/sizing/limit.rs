@@ -139,6 +139,11 @@ impl SizedLimit {
         }
     }
 
+    /// Whether it has an entry for each of some senders.
+    pub const fn holds_senders(&self) -> bool {
+        matches!(self.facts.content, Content::Senders | Content::SomeSenders)
+    }
+
     fn peak_in(&self, metrics: &Metrics) -> Option<u64> {
         metrics.peak(self.gauge()?)
     }

@@ -13,6 +13,7 @@ mod answer;
 mod assumptions;
 mod batches;
 mod bottleneck;
+mod calm;
 mod confidence;
 mod confirmation;
 mod early_end;

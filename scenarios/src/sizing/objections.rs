@@ -45,9 +45,11 @@ pub fn find(
         .or_else(|| unsupported_failure(experiment, checks, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
         .or_else(|| {
+            // Calm trials compute what they are too short for.
             verdicts
                 .answer_values()
                 .into_iter()
+                .filter(|_| search.saturation.is_none())
                 .find_map(|value| too_short(experiment, checks, search, value))
         })
 }

@@ -125,6 +125,14 @@ impl<'a> Results<'a> {
                     result.push('*');
                     footnotes.insert("  * measured only until a requirement could no longer hold\n");
                 }
+                if search.saturation.is_some()
+                    && trial.ending.overflow.is_some()
+                    && trial.meets_requirements()
+                {
+                    result += " later";
+                    footnotes
+                        .insert("  later: the run is too short to show it, but its load exceeds a limit\n");
+                }
                 row.push(result);
             }
             if shows_seeds {

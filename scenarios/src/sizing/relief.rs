@@ -39,7 +39,8 @@ pub fn busy_resources(trial: &Trial) -> Vec<(Resource, u64)> {
 /// takes one run for each candidate, and one to compare them with.
 pub fn find_bottlenecks(runner: &Runner<'_>, experiment: &Experiment<'_>, measurements: &mut Measurements) {
     let checks = &measurements.checks;
-    for search in &mut measurements.searches {
+    // A search of the saturation has tried its upgrades already.
+    for search in measurements.searches.iter_mut().filter(|search| search.saturation.is_none()) {
         let Some(verdicts) = search.finding.as_ref().map(Finding::decisive) else { continue };
         let boundary = verdicts.boundary();
         let lowest_failure =

@@ -159,11 +159,8 @@ impl<'a> Runner<'a> {
             series_by_run.lock().expect("pushing does not panic").push(over_time.unwrap_or_default());
             progress.step(/* failed */ || 0);
         };
-        let run_all = || {
-            progress.log_during(|| {
-                campaign.run(seeds_and_indices, &tally, self.monitor, /* triage */ None, on_result)
-            })
-        };
+        let run_all =
+            || campaign.run(seeds_and_indices, &tally, self.monitor, /* triage */ None, on_result);
         match deadline {
             Some(deadline) => self.monitor.run_until(deadline, &stop, &|| Exit::Incomplete, run_all),
             None => run_all(),

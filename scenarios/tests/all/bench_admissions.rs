@@ -35,7 +35,7 @@ fn the_table_has_a_row_per_in_flight_count_and_no_files_remain() {
         .collect();
     assert_eq!(rows.iter().map(|row| row[0]).collect::<Vec<_>>(), ["1", "4"], "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    assert_eq!(output.stderr, b"", "no progress without a terminal");
+    assert_eq!(crate::common::stderr(&output), "", "no bar without a terminal");
     assert!(is_empty(directory.path()));
 }
 

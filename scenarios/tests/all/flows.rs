@@ -76,7 +76,7 @@ fn every_protection_delivers_flows_and_links_a_sender_that_has_no_link() {
         );
         let output = run(&rest, "run net.toml");
         assert!(
-            assert_exit(&output, exit::SUCCESS, "hub-1").contains("24 sent, 24 delivered"),
+            assert_exit(&output, exit::SUCCESS, "spokes-").contains("24 sent, 24 delivered"),
             "{protection}"
         );
     }
@@ -104,10 +104,10 @@ fn scripts_and_scopes_name_hubs_and_spokes() {
 }
 
 #[test]
-fn the_summary_has_a_row_for_each_class_and_each_hub() {
+fn the_summary_has_a_row_for_each_flow_and_for_the_hubs_and_the_spokes() {
     let output = run(FLOWS, "run net.toml --set traffic.arrivals=constant");
     let printed = single_spaced(&stdout(&output));
-    for row in ["control 80 ", "storage 48 ", "hub-0 10/s 0/s 0 ", "hub-1 10/s 12/s 0 "] {
+    for row in [" 0 80 80 ", " 1 48 48 ", "hubs 2 hub-", "spokes 10 spokes-"] {
         assert!(printed.contains(row), "{row}: {printed}");
     }
 }
@@ -136,7 +136,8 @@ fn a_search_of_the_scale_ends_with_what_gives_way_and_what_helps() {
     let search = "size net.toml --vary traffic.scale=1..20 --precision 10 --long-run 0";
     let slow_links = "--set config.quota_messages_per_s=0 --set links.bandwidth_bytes_per_s=200kB";
     let printed = single_spaced(&stdout(&run(FLOWS, &format!("{search} {slow_links}"))));
-    let end = "the storage messages from hub-1 give way first, and twice the bandwidth helps most.";
+    let end =
+        "flow 1 gives way first, and twice the bandwidth of the links between hubs and spokes helps most.";
     assert!(printed.contains("The network saturates above") && printed.ends_with(end), "{printed}");
     let printed =
         single_spaced(&stdout(&run(FLOWS, &format!("{search} --set config.quota_message_burst=4"))));

@@ -1,6 +1,8 @@
 //! Groups of machines, the links between them, and flows through relays and from many accounts.
 
-use crate::common::{assert_exit, exit, groundhog, groundhog_in, single_spaced, stdout, stdout_json};
+use crate::common::{
+    assert_exit, exit, groundhog, groundhog_in, in_parallel, single_spaced, stdout, stdout_json,
+};
 use groundhog_core::plan::dice::Dice;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -8,7 +10,7 @@ use std::path::Path;
 use std::process::Output;
 
 /// Nodes 0 and 1 are the core, 2 and 3 the relays, and 4 to 9 the shops.
-const TIERS: &str = "format = 1\nname = 'tiers'\ncrypto = 'keyed-hash'\n\
+pub const TIERS: &str = "format = 1\nname = 'tiers'\ncrypto = 'keyed-hash'\n\
     [groups]\n\
     core = { nodes = 2, machines.cores = 8 }\n\
     relays = { nodes = 2 }\n\
@@ -84,9 +86,7 @@ fn scopes_and_scripts_name_flows_groups_and_their_members() {
     assert_exit(&run(TIERS, line), exit::SUCCESS, "PASSED");
     let crash = "--set script.0.do=process-crash --set script.0.at_us=2s --set script.0.node=relays-1";
     assert_eq!(stdout_json(&run(TIERS, &format!("plan net.toml {crash}")))["faults"][0]["node"], 3);
-    for (scope, cause) in
-        [("flow=sale", "expected pings, sales"), ("via!=relays-2", "there is no `relays-2`")]
-    {
+    for (scope, cause) in [("flow=sale", "unknown flow"), ("via!=relays-2", "there is no `relays-2`")] {
         assert_exit(&run(TIERS, &format!("run net.toml --require offered{{{scope}}}>0")), exit::ERROR, cause);
     }
 }
@@ -96,7 +96,7 @@ fn every_output_has_each_flow_and_each_group() {
     let folder = tempfile::tempdir().unwrap();
     let run = |line| single_spaced(&stdout(&run_in(folder.path(), TIERS, line)));
     let printed = run("run net.toml --out before");
-    for row in ["pings 48 48 ", "sales 96 96 ", "core 2 ", "shops 6 0/s shops-"] {
+    for row in ["pings 48 48 ", "sales 96 96 ", "core 2 core-", "shops 6 shops-"] {
         assert!(printed.contains(row), "{row}: {printed}");
     }
     let read = |name: &str| std::fs::read_to_string(folder.path().join("before").join(name)).unwrap();
@@ -104,7 +104,7 @@ fn every_output_has_each_flow_and_each_group() {
     assert!(read("report.html").contains("6 links, frames"));
     run("run net.toml --out after --set links.between.0.latency_us=60ms");
     let compared = run("compare before after");
-    let table = compared.find("flow delivered before after p50 before after p99 before after pings 100");
+    let table = compared.find("pings 100.0 % 100.0 % 21.3 ms 61.3 ms");
     assert!(table.is_some_and(|start| Some(start) < compared.find("links.between.0")), "{compared}");
 }
 
@@ -230,31 +230,32 @@ pub const PARTS: [&str; 6] = [
 ];
 
 #[test]
-#[ignore = "slow"]
-fn the_named_group_and_resource_are_those_whose_upgrade_helps_most() {
-    for (seed, scarce) in (0..20).zip(PARTS.into_iter().cycle()) {
-        let run = |doubled: &str| {
-            figures(
-                &random_deployment(&mut Dice::new(seed, "deployment", 0), scarce, doubled),
-                &format!("--seed {seed}"),
-            )
-        };
-        let best =
-            PARTS.into_iter().max_by_key(|part| number(&run(part)["throughput"]["counts"]["completed"]));
-        assert_eq!(run("")["groundhog-bottleneck"]["note"], best.unwrap(), "seed {seed}");
-    }
+#[ignore = "exhaustive: overloads 20 networks, each with every upgrade"]
+fn exhaustive_the_named_group_and_resource_are_those_whose_upgrade_helps_most() {
+    let cases = Vec::from_iter((0..20).zip(PARTS.into_iter().cycle()));
+    let wrong = in_parallel(&cases, |&(seed, scarce)| {
+        let text = |doubled| random_deployment(&mut Dice::new(seed, "deployment", 0), scarce, doubled);
+        let search = stdout_json(&run(&text(""), "size net.toml --vary traffic.scale=0.1..20 --json"));
+        let options =
+            format!("--seed {seed} --set traffic.scale={:.2}", 1.7 * search["last_good"].as_f64().unwrap());
+        let completed = |part| number(&figures(&text(part), &options)["throughput"]["counts"]["completed"]);
+        let best = PARTS.into_iter().max_by_key(|part| completed(part)).unwrap();
+        let named = figures(&text(""), &options)["groundhog-bottleneck"]["note"].take();
+        (named != best).then(|| format!("seed {seed}: {named} instead of {best}"))
+    });
+    assert_eq!(Vec::from_iter(wrong.into_iter().flatten()), [""; 0]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn size_finds_the_floor_and_the_pool_that_the_accounts_of_the_fleet_need() {
-    let report = stdout_json(&groundhog(&["size", "fleet", "--set", "config.slot_floor=64", "--json"]));
+    let report = stdout_json(&groundhog(&["size", "fleet", "--set", "config.slot_floor=96", "--json"]));
     let row = |key: &str| report["limits"].as_array().unwrap().iter().find(|row| row["key"] == key).unwrap();
     // A gateway has 40 kiosks, each with a stream of sales and one of visitors, and one sixth of the new accounts. Each
     // of those stays for 603 s after it has been replaced.
-    let on_connection = 40.0 + 40.0 + 603.0 / 6.0;
+    let on_connection = 40.0 + 40.0 + 0.5 * 603.0 / 6.0;
     for (key, expected) in
-        [("config.slot_floor", on_connection), ("config.slot_pool", 6.0 * (on_connection - 64.0))]
+        [("config.slot_floor", on_connection), ("config.slot_pool", 6.0 * (on_connection - 96.0))]
     {
         let peak = number(&row(key)["peak"]) as f64;
         assert!((0.95..1.1).contains(&(peak / expected)), "{key}: {peak} against {expected}");

@@ -49,7 +49,7 @@ fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     assert_eq!(block.iter().filter(|line| line.starts_with("FAILED")).count(), 1, "one cause: {text}");
     let invariant = block[0].split_whitespace().nth(1).expect("an invariant");
     assert!(labelled_value(&Vec::from_iter(text.lines()), "minimal case").contains(" (from "), "{text}");
-    assert_eq!(output.stderr, b"", "no progress without a terminal");
+    assert_eq!(crate::common::stderr(&output), "", "no bar without a terminal");
 
     // The run's folder has the original plan, and the minimal case and its diagram under the invariant's
     // name.

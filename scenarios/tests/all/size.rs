@@ -15,7 +15,7 @@ fn a_flood_takes_the_streams_that_the_formula_predicts_and_the_table_fits_80_col
     assert_eq!(output.status.code(), Some(exit::SUCCESS), "{text}{}", stderr(&output));
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     assert!(text.starts_with("A floor of 4 streams per slot held"), "{text}");
-    assert_eq!(output.stderr, b"", "no progress without a terminal");
+    assert_eq!(crate::common::stderr(&output), "", "no bar without a terminal");
     let answer = stdout_json(&groundhog(&[SLOT_FLOOR, &["--json"]].concat()));
     let points = answer["points"].as_array().expect("points");
     // The attacker gets the pool of 40 and a floor of 4 in each slot that it has used. It holds 1 or 4 slots,

@@ -101,7 +101,7 @@ fn read(
     let checked = if flow.from.is_empty() || flow.to.is_empty() {
         Err("a flow needs `from` and `to`".to_owned())
     } else if rate_count != 1 {
-        Err("a flow needs either `rate_per_s` or `sender_rate_per_s`".to_owned())
+        Err("a flow needs either `rate_per_s` or `sender_rate_per_s`, not both".to_owned())
     } else {
         Ok(())
     };

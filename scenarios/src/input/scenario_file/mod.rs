@@ -22,6 +22,7 @@ pub use combinations::conflict;
 pub use reader::{ScenarioError, Setting};
 
 use crate::process::registration::documented_protections;
+use crate::requirements::requirement::Requirement;
 use combinations::{check_combinations, has_unscripted_load, replace_traffic_amount};
 use groundhog_core::plan::groups::Network;
 use groundhog_core::plan::notation::Notation;
@@ -166,6 +167,9 @@ pub fn read_among(
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
     check_combinations(&reader, file, &scenario, &keys.section_keys)?;
     script.check(&scenario)?;
+    if let Err(message) = Requirement::check_scopes(&requirements.of_each_seed, &scenario) {
+        reader.reject(question::REQUIRE, message)?;
+    }
     Ok((scenario, requirements))
 }
 

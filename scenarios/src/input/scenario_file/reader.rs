@@ -95,7 +95,10 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         let DeValue::Table(section) = value.get_ref() else {
-            let message = format!("expected a table [{name}], found {}", value.get_ref().type_str());
+            let mut message = format!("expected a table [{name}], found {}", value.get_ref().type_str());
+            if name == "links" && value.get_ref().is_array() {
+                message += &format!("; start each link with [[{}]]", groups::BETWEEN);
+            }
             return Err(self.error(&from_file(name, offset, value), offset, message));
         };
         for (key, value) in section.iter() {

@@ -1,4 +1,4 @@
-//! Shows a progress bar on a terminal, or else logs one line per minute.
+//! Shows a progress bar on a terminal, or else logs a line after two seconds and then one per minute.
 
 use groundhog_core::words::count;
 use groundhog_reports::format::duration;
@@ -7,14 +7,18 @@ use std::io::Write;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The interval between log lines.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A command that ends within this time logs nothing, even if it has news.
-const QUIET_TIME: Duration = Duration::from_secs(5);
+const QUIET_TIME: Duration = Duration::from_millis(1_500);
+
+/// When the process first had progress to show, and when its next log line is due. The phases of a command share them.
+static LOG_TIMES: LazyLock<(Instant, Mutex<Instant>)> =
+    LazyLock::new(|| (Instant::now(), Mutex::new(Instant::now() + QUIET_TIME)));
 
 /// How often the bar is redrawn while no step completes.
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
@@ -25,15 +29,69 @@ const MIN_SHARE_TO_PREDICT: f64 = 0.01;
 /// The progress of a series of steps, on standard error.
 pub struct Progress {
     bar: ProgressBar,
+    log: Arc<Log>,
+    /// Nothing is ever sent. Dropping it ends the thread that writes the log.
+    _is_alive: mpsc::Sender<()>,
+}
+
+/// Describes the work that is done, in place of the number of steps.
+type Position = Box<dyn FnMut() -> String + Send>;
+
+/// What a log line says.
+#[derive(Default)]
+struct Log {
     /// What is counted, in the plural, such as `runs`.
     unit: &'static str,
-    began: Instant,
-    /// When the next log line is due.
-    next_log: Mutex<Instant>,
-    /// The latest message of [`Self::describe`], which log lines repeat.
+    failed: AtomicU64,
+    /// The latest message of [`Progress::describe`].
     activity: Mutex<Option<String>>,
     /// While runs play a log, it is shown instead of the number of steps.
-    playback: Arc<Mutex<Option<Playback>>>,
+    playback: Mutex<Option<Playback>>,
+    of_single_run: Mutex<Option<Position>>,
+}
+
+impl Log {
+    fn position(&self) -> Option<String> {
+        let of_playback =
+            locked(&self.playback).as_ref().map(|playback| playback.describe(playback.began.elapsed()));
+        of_playback.or_else(|| locked(&self.of_single_run).as_mut().map(|describe| describe()))
+    }
+
+    fn write_if_due(&self, bar: &ProgressBar) {
+        let (began, next_log) = &*LOG_TIMES;
+        if bar.is_finished() || !is_due(&mut locked(next_log)) {
+            return;
+        }
+        let elapsed = began.elapsed();
+        let mut line = match self.position() {
+            Some(position) => format!("{}, {position}", log_prefix(elapsed)),
+            None => log_line(
+                elapsed,
+                bar.position(),
+                bar.length(),
+                self.unit,
+                self.failed.load(Ordering::Relaxed),
+            ),
+        };
+        if let Some(activity) = &*locked(&self.activity) {
+            line += &format!(", {activity}");
+        }
+        let _ = writeln!(std::io::stderr(), "{line}");
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("the lock's holders do not panic")
+}
+
+/// Whether it is time for the next log line. If so, starts a new interval.
+fn is_due(next_log: &mut Instant) -> bool {
+    let now = Instant::now();
+    let is_due = now >= *next_log;
+    if is_due {
+        *next_log = now + LOG_INTERVAL;
+    }
+    is_due
 }
 
 /// How far some runs have played a traffic log. One run can take minutes, so their number says little.
@@ -83,115 +141,77 @@ impl Progress {
         } else {
             "{elapsed_precise} {done} {msg}".to_owned()
         };
-        let playback = Arc::<Mutex<Option<Playback>>>::default();
-        let shown_playback = Arc::clone(&playback);
+        let log = Arc::new(Log { unit, ..Log::default() });
+        let shown = Arc::clone(&log);
         let done = move |state: &ProgressState, text: &mut dyn std::fmt::Write| {
             let steps = || format!("{} {unit}, {:.1}/s", state.pos(), state.per_sec());
-            let _ = text.write_str(&describe_playback(&shown_playback).unwrap_or_else(steps));
+            let _ = text.write_str(&shown.position().unwrap_or_else(steps));
         };
         let style = ProgressStyle::with_template(&template).unwrap_or_else(|_| ProgressStyle::default_bar());
         let bar = bar.with_style(style.with_key("done", done));
-        let began = Instant::now();
-        let next_log = Mutex::new(began + LOG_INTERVAL);
-        Self { bar, unit, began, next_log, activity: Mutex::default(), playback }
+        LazyLock::force(&LOG_TIMES);
+        let (is_alive, has_ended) = mpsc::channel();
+        let (ticked, written) = (bar.downgrade(), Arc::clone(&log));
+        // Without a thread, the work goes on with less news.
+        let _ = std::thread::Builder::new().spawn(move || {
+            while has_ended.recv_timeout(TICK_INTERVAL) == Err(RecvTimeoutError::Timeout)
+                && let Some(bar) = ticked.upgrade()
+            {
+                // The bar is hidden if standard error is not a terminal.
+                if bar.is_hidden() {
+                    written.write_if_due(&bar);
+                } else if !bar.is_finished() {
+                    bar.tick();
+                }
+            }
+        });
+        Self { bar, log, _is_alive: is_alive }
     }
 
     /// Shows how far the next runs have played a log, or with `None` the number of steps again.
     pub fn follow(&self, playback: Option<Playback>) {
-        *self.playback.lock().expect("the lock's holders do not panic") = playback;
+        *locked(&self.log.playback) = playback;
     }
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
     pub fn for_single_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
-        let clock = Arc::new(Mutex::new(RunClock { end_us, last_us: 0, repeats: 0 }));
-        let reached = move |_: &ProgressState, text: &mut dyn std::fmt::Write| {
-            let mut clock = clock.lock().expect("the lock's holders do not panic");
-            let _ = text.write_str(&clock.describe(reached_us.load(Ordering::Relaxed)));
-        };
-
-        // The style below replaces the counter of steps, so the unit is not shown.
+        let mut clock = RunClock { end_us, last_us: 0, repeats: 0 };
         let progress = Self::new(None, "runs");
-        if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {reached}") {
-            progress.bar.set_style(style.with_key("reached", reached));
-        }
-        progress.bar.enable_steady_tick(TICK_INTERVAL);
+        let describe = move || clock.describe(reached_us.load(Ordering::Relaxed));
+        *locked(&progress.log.of_single_run) = Some(Box::new(describe));
         progress
     }
 
-    /// Counts one completed step. `failed` returns the number of failures so far, and is called only when a
-    /// log line is printed.
+    /// Counts one completed step. `failed` returns the number of failures so far.
     pub fn step(&self, failed: impl FnOnce() -> u64) {
-        if let Some(playback) = &mut *self.playback.lock().expect("the lock's holders do not panic") {
+        if let Some(playback) = &mut *locked(&self.log.playback) {
             playback.finished_runs += 1;
         }
+        self.log.failed.store(failed(), Ordering::Relaxed);
         self.bar.inc(1);
-        self.log_if_due(failed);
     }
 
-    /// Runs `work`, and keeps logging even while no step completes.
-    pub fn log_during<T>(&self, work: impl FnOnce() -> T) -> T {
-        let (is_running, has_ended) = mpsc::channel::<()>();
-        std::thread::scope(|scope| {
-            scope.spawn(move || {
-                while has_ended.recv_timeout(TICK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                    self.log_if_due(|| 0);
-                }
-            });
-            let result = work();
-            drop(is_running);
-            result
-        })
-    }
-
-    /// Names a step that takes long, or with `None` stops doing so. Logs even if no step completes.
-    pub fn name_long_step(&self, step: Option<String>, failed: impl FnOnce() -> u64) {
+    /// Names a step that takes long, or with `None` stops doing so.
+    pub fn name_long_step(&self, step: Option<String>) {
         self.bar.set_message(step.clone().unwrap_or_default());
-        *self.activity.lock().expect("the lock's holders do not panic") = step;
-        self.log_if_due(failed);
-    }
-
-    fn log_if_due(&self, failed: impl FnOnce() -> u64) {
-        // The bar is hidden if standard error is not a terminal.
-        if self.bar.is_hidden() && self.is_log_due() {
-            let elapsed = self.began.elapsed();
-            let mut line = match describe_playback(&self.playback) {
-                Some(playback) => format!("{}, {playback}", log_prefix(elapsed)),
-                None => log_line(elapsed, self.bar.position(), self.bar.length(), self.unit, failed()),
-            };
-            if let Some(activity) = &*self.activity.lock().expect("the lock's holders do not panic") {
-                line += &format!(", {activity}");
-            }
-            let _ = writeln!(std::io::stderr(), "{line}");
-        }
-    }
-
-    /// Whether it is time for the next log line. If so, starts a new interval.
-    fn is_log_due(&self) -> bool {
-        let mut next_log = self.next_log.lock().expect("the lock's holders do not panic");
-        let now = Instant::now();
-        let is_log_due = now >= *next_log;
-        if is_log_due {
-            *next_log = now + LOG_INTERVAL;
-        }
-        is_log_due
+        *locked(&self.log.activity) = step;
     }
 
     /// Logs the next line without waiting for its interval, because there is news.
     pub fn log_soon(&self) {
-        *self.next_log.lock().expect("the lock's holders do not panic") = self.began + QUIET_TIME;
+        let (began, next_log) = &*LOG_TIMES;
+        *locked(next_log) = *began + QUIET_TIME;
     }
 
     /// Sets the number of completed steps, and the message beside the bar.
     pub fn set_position(&self, done: u64, message: &str) {
         self.bar.set_position(done);
-        self.bar.set_message(message.to_owned());
+        self.describe(message.to_owned());
     }
 
-    /// Shows what is being worked on, and keeps the elapsed time ticking during a long step.
+    /// Shows what is being worked on.
     pub fn describe(&self, message: String) {
-        *self.activity.lock().expect("the lock's holders do not panic") = Some(message.clone());
-        self.bar.set_message(message);
-        self.bar.enable_steady_tick(TICK_INTERVAL);
+        self.name_long_step(Some(message));
     }
 
     /// Hides the bar while `print` runs, and redraws it below the output.
@@ -205,13 +225,11 @@ impl Progress {
     }
 }
 
-fn describe_playback(playback: &Mutex<Option<Playback>>) -> Option<String> {
-    let playback = playback.lock().expect("the lock's holders do not panic");
-    playback.as_ref().map(|playback| playback.describe(playback.began.elapsed()))
-}
-
 fn log_prefix(elapsed: Duration) -> String {
-    format!("progress     {} min", elapsed.as_secs() / 60)
+    match elapsed.as_secs() {
+        seconds @ ..60 => format!("progress     {seconds} s"),
+        seconds => format!("progress     {} min", seconds / 60),
+    }
 }
 
 fn log_line(elapsed: Duration, done: u64, total: Option<u64>, unit: &str, failed: u64) -> String {
@@ -279,11 +297,11 @@ mod tests {
 
     #[test]
     fn a_log_line_is_due_once_per_minute() {
-        let progress = Progress::new(Some(2), "runs");
-        assert!(!progress.is_log_due());
+        let mut next_log = Instant::now();
+        assert!(is_due(&mut next_log));
+        assert!(!is_due(&mut next_log));
         // Pretend that a whole interval has passed.
-        *progress.next_log.lock().expect("the lock's holders do not panic") -= LOG_INTERVAL;
-        assert!(progress.is_log_due());
-        assert!(!progress.is_log_due());
+        next_log -= LOG_INTERVAL;
+        assert!(is_due(&mut next_log));
     }
 }

@@ -30,6 +30,7 @@ impl Sweep<'_> {
         // The survey needs a `&mut` runner. The runner is the shared reference itself, which can update the
         // sweep's state through its lock.
         let mut runner = self;
+        self.progress.describe("listing the crash points, in one run for each node".to_owned());
         let survey = match Survey::of(&self.plan, &self.settings, &mut runner) {
             Ok(survey) => survey,
             Err(stopped) => {
@@ -38,6 +39,7 @@ impl Sweep<'_> {
             }
         };
         self.state().survey.clone_from(&survey);
+        self.progress.describe(format!("0 of {} points", count(survey.points())));
         self.record_missed_entries()?;
         let fails_without_crash = !survey.broken.is_empty();
         if self.arguments.first && fails_without_crash {
@@ -197,7 +199,10 @@ impl Sweep<'_> {
         };
         let mut results = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
-        pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
+        pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| {
+            self.progress.step(|| 0);
+            results.push(result);
+        });
         if self.monitor.is_stopped() {
             return None;
         }

@@ -70,7 +70,8 @@ impl Entry {
     }
 
     fn has_results_of(&self, night: &NightlyRun) -> bool {
-        NightlyRun { at: night.at.clone(), real_ms: night.real_ms, ..self.night.clone() } == *night
+        self.night.next_seed == night.next_seed
+            && NightlyRun { at: night.at.clone(), real_ms: night.real_ms, ..self.night.clone() } == *night
     }
 }
 
@@ -78,8 +79,8 @@ impl Entry {
 #[derive(Clone, Default)]
 pub struct History {
     entries: Vec<Entry>,
-    /// The `run_id` of each entry, so that only a repeated one causes a search for earlier attempts.
-    run_ids: BTreeSet<String>,
+    /// The `run_id` of each incomplete entry, so that only its later attempts cause a search for it.
+    incomplete_runs: BTreeSet<String>,
     /// Line numbers of truncated entries, from 1.
     pub truncated_lines: Vec<usize>,
     /// Whether the last entry is truncated.
@@ -147,10 +148,13 @@ impl History {
 
     /// Adds an entry in memory.
     pub fn push(&mut self, entry: Entry) {
-        if let Some(run_id) = &entry.run_id
-            && !self.run_ids.insert(run_id.clone())
-        {
-            self.entries.retain(|earlier| !entry.supersedes(earlier));
+        if let Some(run_id) = &entry.run_id {
+            if self.incomplete_runs.contains(run_id) {
+                self.entries.retain(|earlier| !entry.supersedes(earlier));
+            }
+            if entry.night.verdict == Exit::Incomplete.verdict() {
+                self.incomplete_runs.insert(run_id.clone());
+            }
         }
         self.entries.push(entry);
         self.ends_truncated = false;

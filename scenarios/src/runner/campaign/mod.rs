@@ -42,6 +42,12 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tally::Tally;
 
+/// Each kind of fault costs a run, so random faults of more kinds get only the experiments that a requirement names.
+const MAX_RANDOM_KINDS: usize = 2;
+
+/// Experiments that nobody has asked for repeat no probes that took more events than this.
+const MAX_OPTIONAL_PROBE_EVENTS: u64 = 20_000;
+
 /// The default number of parallel runs.
 pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
@@ -170,9 +176,16 @@ impl Campaign {
         if let Ok((outcome, _)) = &mut result {
             let mut kinds = self.targets[target].confirmed_kinds.clone();
             kinds.required.extend(Requirement::kinds_to_confirm(requirements).required);
+            kinds.has_others &= plan.has_script() || outcome.readings().effects.len() <= MAX_RANDOM_KINDS;
+            let spares_probes =
+                kinds.required.is_empty() && outcome.probing_events > MAX_OPTIONAL_PROBE_EVENTS;
             let run = |variant: &Plan| {
+                let mut variant = variant.clone();
+                if spares_probes {
+                    variant.set_probes_recovery(false);
+                }
                 monitor.track_run(worker, target, plan.seed, || {
-                    let (outcome, _, log) = simulate_unchecked(variant, &self.run_settings).ok()?;
+                    let (outcome, _, log) = simulate_unchecked(&variant, &self.run_settings).ok()?;
                     Some((outcome, log))
                 })
             };

@@ -52,7 +52,7 @@ pub struct TargetResults {
     first_violations: BTreeMap<&'static str, (u64, Arc<Recording>)>,
     /// For `--require`, which the commands that save results do not have.
     #[serde(skip)]
-    scoped: Vec<ScopedTotal>,
+    pub scoped: Vec<ScopedTotal>,
     /// For [`Tally::requirements`].
     #[serde(skip)]
     pub worst_seeds: WorstSeeds,

@@ -8,7 +8,7 @@ use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::pool;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::{RunSettings, run_options, simulate};
-use groundhog_core::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, Size};
+use groundhog_core::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::Plan;
@@ -34,8 +34,8 @@ pub struct CandidateRunner<'a> {
     /// The maximum number of task polls in a candidate run. `Runner::run` derives it from the size of the
     /// original run, so that a candidate that loops is stopped early.
     pub candidate_polls: u64,
-    /// Receives the current size and the number of runs.
-    pub progress: &'a (dyn Fn(Size, u64) + Sync),
+    /// Receives the smallest failing plan and the number of runs.
+    pub progress: &'a (dyn Fn(&Plan, u64) + Sync),
     /// One internal error from the candidate runs, if there was any. It does not end the search.
     pub defect: Option<String>,
     pub criterion: Criterion<'a>,
@@ -146,7 +146,7 @@ impl Runner for CandidateRunner<'_> {
         Ok(CandidateResult::of(&outcome, invariant))
     }
 
-    fn at(&mut self, smallest: Size, runs: u64) {
+    fn at(&mut self, smallest: &Plan, runs: u64) {
         (self.progress)(smallest, runs);
     }
 }

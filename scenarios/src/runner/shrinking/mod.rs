@@ -17,13 +17,14 @@ use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, signals};
 use crate::runner::external_shrinking::{self, Reproduction};
 use crate::runner::recording::Recording;
-use crate::runner::simulate::RunSettings;
+use crate::runner::simulate::{RunSettings, simulate};
 use groundhog_core::explore::shrink::{self as search, ShrinkError, Shrunk, Size};
-use groundhog_reports::Failure;
+use groundhog_reports::{Exit, Failure};
+use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 /// The default time limit for shrinking one failure.
@@ -42,7 +43,7 @@ pub fn time_limit() -> Duration {
 }
 
 /// How long work may continue after a stop request.
-const GRACE: Duration = Duration::from_secs(300);
+pub const GRACE: Duration = Duration::from_secs(300);
 
 /// The limits on shrinking one failure.
 #[derive(Clone, Copy, Debug)]
@@ -94,14 +95,45 @@ pub fn shrink_from(
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
+    shrink_with_grace(plan, invariant, first_run, criterion, budget, GRACE, &|_| on_forced_exit())
+}
+
+/// The shortest start of a long plan that has a violation for which `is_wanted` holds, with its outcome. A violation
+/// at its end could be due to the cut, and so does not count.
+pub fn failing_start(
+    plan: &Plan,
+    is_wanted: impl Fn(&Violation) -> bool,
+    run_settings: &RunSettings,
+) -> Option<(Plan, Outcome)> {
+    search::starts_of(plan).find_map(|start| {
+        let mut outcome = simulate(&start, run_settings).ok().filter(|outcome| outcome.cut.is_none())?;
+        outcome.violations.retain(|violation| violation.at.as_us() < start.end_us && is_wanted(violation));
+        (!outcome.violations.is_empty()).then_some((start, outcome))
+    })
+}
+
+/// Like [`shrink_from`]. If the result is still not confirmed `grace` after the deadline or an interrupt,
+/// `on_forced_exit` gets the smallest failing plan so far, and the process exits.
+pub fn shrink_with_grace(
+    plan: &Plan,
+    invariant: &str,
+    first_run: FirstRun,
+    criterion: Criterion<'_>,
+    budget: &Budget,
+    grace: Duration,
+    on_forced_exit: &(dyn Fn(&Plan) -> Exit + Sync),
+) -> Result<ShrunkPlan, ShrinkError> {
     let started = Instant::now();
+    let smallest = Mutex::new(plan.clone());
+    let smallest = || smallest.lock().expect("the lock's holders do not panic");
     let original_size = Size::of(plan);
     let bar = budget.shows_progress.then(|| Progress::new(None, "runs"));
-    let progress = |current_size: Size, runs: u64| {
+    let progress = |current: &Plan, runs: u64| {
+        smallest().clone_from(current);
         if let Some(bar) = &bar {
             bar.set_position(
                 runs,
-                &format!("shrinking {invariant}: {}", describe_sizes(original_size, current_size)),
+                &format!("shrinking {invariant}: {}", describe_sizes(original_size, Size::of(current))),
             );
         }
     };
@@ -126,7 +158,7 @@ pub fn shrink_from(
         defect: None,
         criterion,
     };
-    let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
+    let (shrunk, reproduction) = run_with_watcher(grace, poll_stop, &|| on_forced_exit(&smallest()), || {
         run_search(plan, invariant, first_run, &mut runner)
     })?;
     Ok(ShrunkPlan {
@@ -147,8 +179,15 @@ fn run_search(
     runner: &mut CandidateRunner<'_>,
 ) -> Result<(Shrunk, Option<Reproduction>), ShrinkError> {
     if !plan.protection.is_external() {
-        let shrunk = search::shrink(plan, invariant, runner, first_run.fingerprint)?;
-        return Ok((shrunk, None));
+        let is_plain = matches!(runner.criterion, Criterion::Violation { rule: None, excluded: None });
+        let run_settings =
+            RunSettings { max_polls: runner.max_polls, ..RunSettings::stopped_by(&runner.stop) };
+        let is_wanted = |violation: &Violation| violation.invariant == invariant;
+        let shrunk = match is_plain.then(|| failing_start(plan, is_wanted, &run_settings)).flatten() {
+            Some((start, _)) => search::shrink(&start, invariant, runner, None)?,
+            None => search::shrink(plan, invariant, runner, first_run.fingerprint)?,
+        };
+        return Ok((Shrunk { from: Size::of(plan), ..shrunk }, None));
     }
     let run_settings = RunSettings { max_polls: runner.max_polls, ..RunSettings::default() };
     let (shrunk, reproduction) =

@@ -6,11 +6,13 @@ use crate::input::invented_senders;
 use crate::input::{short_runs, steady_state, traffic_log};
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::Check;
-use crate::sizing::limit::{SLOTS, SizedLimit, find};
+use crate::sizing::limit::{FLOOR, POOL, SLOTS, SizedLimit, find};
 use crate::sizing::objections::fault_name;
+use groundhog_core::protection::limit::LimitRefusal;
 use groundhog_reports::format::measurement;
 use groundhog_reports::sections::adjusted::adjustment_lines;
 use groundhog_reports::{Exit, Failure};
+use groundhog_sim::metrics::FLOOD;
 use groundhog_sim::protection::Usage;
 
 impl Study<'_> {
@@ -80,7 +82,9 @@ impl Study<'_> {
         let mut causes = ending.symptoms();
         let mut declared = self.scenario.protection.all_limits();
         declared.retain(|limit| find(&self.limits, limit.name).is_some());
-        let refusing = metrics.binding_limit(declared).map_or_else(Vec::new, |refusal| refusal.limits);
+        let refusal =
+            metrics.binding_limit(declared).filter(|refusal| !self.is_beside_attacker(refusal, metrics));
+        let refusing = refusal.map_or_else(Vec::new, |refusal| refusal.limits);
         let losing = refusing.iter().filter_map(|limit| find(&self.limits, limit.name));
         // Several limits can refuse for the same reason. A floor refuses only once the pool has.
         let losing = losing.max_by_key(|limit| is_short(limit));
@@ -89,13 +93,7 @@ impl Study<'_> {
             let share = if self.excerpt.is_some() { String::new() } else { format!("{percent}% of the ") };
             causes.insert(0, format!("{} still loses {share}messages", limit.path));
         }
-        for check in self.checks.iter().filter(|check| !check.holds(metrics)) {
-            causes.push(format!(
-                "{} is missed: {}",
-                check.requirement.text,
-                check.describe_observed(metrics)
-            ));
-        }
+        causes.extend(missed(&self.checks, metrics));
         causes.extend(missing_headroom.clone());
         let remedy = match losing.or_else(|| find(&self.limits, ending.overflow?.key)) {
             Some(SizedLimit { missing_key: Some(key), .. }) => format!("; set {key} to size it"),
@@ -112,6 +110,18 @@ impl Study<'_> {
             None => String::new(),
         };
         (!causes.is_empty()).then(|| causes.join(", and ") + &remedy)
+    }
+
+    /// Whether only the senders that share the connection of a flood were refused, which no limit prevents. A floor
+    /// that holds the accounts of its flows protects every other connection.
+    pub fn is_beside_attacker(&self, refusal: &LimitRefusal, metrics: &Metrics) -> bool {
+        let is_enough = |floor: &SizedLimit| floor.recommended >= Some(floor.peak());
+        self.has_flood
+            && !self.scenario.flows.is_empty()
+            && metrics.account.undelivered(|loss| loss.reason == refusal.reason && loss.fault != Some(FLOOD))
+                == 0
+            && refusal.limits.iter().all(|limit| [FLOOR, POOL].contains(&limit.name))
+            && find(&self.limits, FLOOR).is_some_and(is_enough)
     }
 
     /// Fails if the real peaks may be higher than those of these runs.
@@ -143,6 +153,23 @@ impl Study<'_> {
         let is_expected = self.limits.iter().any(|limit| is_short(limit) && limit.losses(metrics) > 0.0);
         (refuses_anew && !is_expected).then(|| "messages are refused".to_owned())
     }
+}
+
+/// Fails unless `runs` meet the checks, and are long enough to show that.
+pub fn judge_checks(checks: &[Check], runs: &Runs) -> Result<(), Stop> {
+    if let Some(cause) = missed(checks, &runs.metrics).next() {
+        return Err(failure(Exit::Slow, &cause, runs));
+    }
+    match short_runs::doubt(&runs.scenario, checks, &runs.metrics) {
+        Some(doubt) => Err(failure(Exit::Incomplete, &format!("a requirement is not judged: {doubt}"), runs)),
+        None => Ok(()),
+    }
+}
+
+/// A clause for each check that is missed.
+fn missed(checks: &[Check], metrics: &Metrics) -> impl Iterator<Item = String> {
+    let missed = checks.iter().filter(|check| !check.holds(metrics));
+    missed.map(|check| format!("{} is missed: {}", check.requirement.text, check.describe_observed(metrics)))
 }
 
 fn failure(exit: Exit, cause: &str, runs: &Runs) -> Stop {

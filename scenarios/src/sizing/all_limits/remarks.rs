@@ -31,15 +31,25 @@ impl Study<'_> {
         let Runs { seeds, metrics, .. } =
             self.at_recommended.as_ref().filter(|_| self.failures.is_empty())?;
         let faults = if self.has_faults { ", both with and without the faults" } else { "" };
+        let refusal = metrics.binding_limit(self.scenario.protection.all_limits());
+        let is_flooded = refusal.is_some_and(|refusal| self.is_beside_attacker(&refusal, metrics));
+        let exception = if is_flooded {
+            ", except for new senders on the flood's own connection, whom none can protect"
+        } else {
+            ""
+        };
         let mut text = format!(
             "The peaks are from {} with the limits lifted{faults}. At the recommended values, no limit lost a message \
-             in {} of {}.",
+             in {} of {}{exception}.",
             counted(self.measured_seeds, "seed"),
             counted(*seeds, if self.question.confirm_seeds == Some(0) { "seed" } else { "other seed" }),
             counted(metrics.messages as u64, "message")
         );
         for check in &self.checks {
             text += &format!(" {} is met: {}.", check.requirement.text, check.describe_observed(metrics));
+        }
+        for check in &self.checks_as_written {
+            text += &format!(" {} is met in the scenario's own length.", check.requirement.text);
         }
         Some(text)
     }
@@ -54,7 +64,13 @@ impl Study<'_> {
         if !self.failures.is_empty() {
             notes.extend(self.unknown_connections().map(|clause| sentence(&clause)));
         }
-        if let Some(rise) = shown().find_map(|limit| limit.rise) {
+        let rise = shown().find_map(|limit| limit.rise);
+        if let Some(rise) = rise.filter(|_| self.scenario.log.is_none()) {
+            notes.push(format!(
+                "~ includes the new accounts of {}, after which the first expire.",
+                elapsed(rise.until_s)
+            ));
+        } else if let Some(rise) = rise {
             notes.push(format!(
                 "~ marks an estimate. The use was still rising at the end of the log, so that rise was continued for \
                  the lifetime of an entry, until {} after the log's start. A longer log gives a better figure.",

@@ -74,7 +74,7 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn new(study: Study<'_>, is_verbose: bool) -> Self {
+    pub fn new(study: Study<'_>, growth: Option<(String, Vec<Failure>)>, is_verbose: bool) -> Self {
         let mut report = Self {
             question: study.name.to_owned(),
             answer: "The peaks could not be measured.".to_owned(),
@@ -129,6 +129,10 @@ impl Report {
         }
         let doubts = if study.failures.is_empty() { study.doubts() } else { Vec::new() };
         let mut failures = study.failures;
+        if let Some((sentence, of_search)) = growth {
+            report.answer += &format!(" {sentence}");
+            failures.extend(of_search);
+        }
         failures.extend(doubts.into_iter().map(|doubt| Failure::new(Exit::Incomplete, SUBJECT, doubt)));
         Self { failures, alternatives: study.alternatives, excerpt: study.excerpt, ..report }
     }

@@ -119,7 +119,8 @@ impl Row {
             Basis::LowerBound => [format!(">={peak}"), UNKNOWN.to_owned()],
             Basis::Invented => [UNKNOWN.to_owned(), UNKNOWN.to_owned()],
         };
-        let peak = self.group.map_or_else(|| peak.clone(), |group| format!("{peak} in {group}"));
+        let group = self.group.filter(|_| matches!(self.basis, Basis::Measured | Basis::Estimate));
+        let peak = group.map_or_else(|| peak.clone(), |group| format!("{peak} in {group}"));
         let recommended = match self.missing_key {
             Some(_) if self.recommended == self.present => UNKNOWN.to_owned(),
             _ => limit(self.recommended),

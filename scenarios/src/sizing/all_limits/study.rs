@@ -1,15 +1,16 @@
 //! Runs the seeds that measure and confirm all limits of a scenario.
 
 use super::alternatives::Alternative;
+use super::doubt::SHORT_RUN_MESSAGES;
 use super::excerpt::Excerpt;
 use super::variant::{self, Variant};
-use super::{advice, refill, ungauged};
+use super::{advice, judgement, refill, ungauged};
 use crate::error::{CallError, Result};
 use crate::input::invented_senders;
 use crate::input::scenario_file::Setting;
 use crate::input::scenario_file::question::Question;
 use crate::input::short_runs;
-use crate::input::steady_state::{self, cannot_be_diluted, has_script};
+use crate::input::steady_state::{self, Lengths, cannot_be_diluted, has_script};
 use crate::input::streams_keys;
 use crate::input::targets::{Source, Target};
 use crate::process::invocation::current_command_line;
@@ -17,6 +18,8 @@ use crate::requirements::column::Unit;
 use crate::requirements::metrics::Metrics;
 use crate::requirements::requirement::{Check, Requirement};
 use crate::runner::options::check_seed_range;
+use crate::sizing::Arguments;
+use crate::sizing::calm::Calm;
 use crate::sizing::confirmation::has_traffic;
 use crate::sizing::ending::Ending;
 use crate::sizing::experiment::{scenario_of, target_with};
@@ -27,7 +30,6 @@ use crate::sizing::runs::{Runner, out_of_time_failure, require_options, run_comm
 use crate::sizing::sampling::Randomness;
 use crate::sizing::sequential::{LARGE_RUN_MESSAGES, Variation};
 use crate::sizing::trials::ran_to_end;
-use crate::sizing::{Arguments, rise};
 use groundhog_core::plan::cycles::Load;
 use groundhog_core::plan::keys::TRAFFIC;
 use groundhog_core::plan::traffic::log::scaled;
@@ -77,6 +79,11 @@ impl From<CallError> for Stop {
     }
 }
 
+pub fn too_short(doubt: &str) -> Stop {
+    let cause = format!("the runs would be too short to reach steady state: {doubt}");
+    Stop::Failed(vec![Failure::new(Exit::NothingChecked, SUBJECT, cause)])
+}
+
 pub struct Study<'a> {
     pub name: &'a str,
     arguments: &'a Arguments,
@@ -89,7 +96,11 @@ pub struct Study<'a> {
     pub excerpt: Option<Excerpt>,
     pub invents_senders: bool,
     /// The settings that make each run a long run.
-    lengths: Vec<Setting>,
+    pub lengths: Vec<Setting>,
+    /// Whether the runs are short, which they are until a peak is in doubt.
+    is_short: bool,
+    /// Set if a calm run with evenly spaced messages counts the senders, so that the others need not wait for them.
+    pub even_run: Option<Calm>,
     pub has_flood: bool,
     pub has_faults: bool,
     pub measured_seeds: u64,
@@ -102,6 +113,8 @@ pub struct Study<'a> {
     pub alternatives: Vec<Alternative>,
     /// The user's requirements, once a run has shown their metrics.
     pub checks: Vec<Check>,
+    /// Those that a long run would change, and that a run of the scenario's own length therefore judges.
+    pub checks_as_written: Vec<Check>,
     pub failures: Vec<Failure>,
 }
 
@@ -109,6 +122,7 @@ impl<'a> Study<'a> {
     pub fn new(name: &'a str, arguments: &'a Arguments, question: &'a Question) -> Result<Self> {
         let mut target = arguments.plan_options.unchecked_target(name)?;
         let scenario = scenario_of(&target).clone();
+        Requirement::check_scopes(&question.require, &scenario).map_err(|why| format!("--require {why}"))?;
         let mut study = Self {
             name,
             arguments,
@@ -119,6 +133,8 @@ impl<'a> Study<'a> {
             invents_senders: false,
             scenario,
             lengths: Vec::new(),
+            is_short: false,
+            even_run: None,
             has_flood: false,
             has_faults: false,
             measured_seeds: 0,
@@ -128,8 +144,10 @@ impl<'a> Study<'a> {
             at_present: None,
             alternatives: Vec::new(),
             checks: Vec::new(),
+            checks_as_written: Vec::new(),
             failures: Vec::new(),
         };
+        study.is_short = study.may_be_short();
         study.invents_senders = invented_senders::are_used(name, &study.scenario, |key| study.is_set(key));
         if study.invents_senders {
             study.mark_invented(Driver::Senders, TRAFFIC.senders.path);
@@ -142,6 +160,10 @@ impl<'a> Study<'a> {
         study.apply_excerpt(&mut target);
         study.inspect(&arguments.plan_options.checked_plan(&target, arguments.from)?);
         Ok(study)
+    }
+
+    pub const fn first_seed(&self) -> u64 {
+        self.arguments.from
     }
 
     fn is_set(&self, path: &str) -> bool {
@@ -183,7 +205,7 @@ impl<'a> Study<'a> {
         }
     }
 
-    fn inspect(&mut self, plan: &Plan) {
+    pub fn inspect(&mut self, plan: &Plan) {
         self.has_flood |= variant::has_floods(plan);
         self.has_faults |= variant::has_faults(plan);
         let adds_relays =
@@ -209,7 +231,12 @@ impl<'a> Study<'a> {
 
     /// A stand-in requirement for each gauge, by which the cycles that matter are found.
     pub fn gauge_checks(&self) -> Vec<Check> {
-        self.limits.iter().filter_map(SizedLimit::gauge).map(Check::on_peak).collect()
+        let is_known_otherwise = |limit: &SizedLimit| {
+            (limit.is_partly_used && self.excerpt.is_none())
+                || (limit.holds_senders() && self.even_run.is_some())
+        };
+        let measured_in_full = self.limits.iter().filter(|limit| !is_known_otherwise(limit));
+        measured_in_full.filter_map(SizedLimit::gauge).map(Check::on_peak).collect()
     }
 
     pub fn lifted(&self) -> Vec<Setting> {
@@ -220,7 +247,9 @@ impl<'a> Study<'a> {
         // The peaks of a large log hardly differ between seeds.
         let logged = self.scenario.log.as_ref().map_or(0, |log| scaled(&self.scenario, log.messages));
         let default_seeds = match (has_traffic(&self.scenario), self.randomness.is_random()) {
-            (true, true) if (logged as f64) < LARGE_RUN_MESSAGES => SEEDS_WITH_TRAFFIC,
+            (true, true) if (logged as f64) < LARGE_RUN_MESSAGES && !self.is_large_network() => {
+                SEEDS_WITH_TRAFFIC
+            }
             (true, _) => 1,
             (false, _) => SEEDS_WITHOUT_TRAFFIC,
         };
@@ -232,7 +261,9 @@ impl<'a> Study<'a> {
         let mut shortage = None;
         for _ in 0..MAX_CONFIRMATIONS {
             self.measure(runner, self.last_seeds.clone())?;
-            if self.needs_whole_log() {
+            if self.needs_whole_log() || (self.is_short && self.is_in_doubt()) {
+                self.is_short = false;
+                self.lengths.clear();
                 self.limits = unmeasured;
                 self.measured_seeds = 0;
                 self.measured = None;
@@ -252,7 +283,18 @@ impl<'a> Study<'a> {
         }
         self.try_present_values(runner)?;
         self.try_alternatives(runner)?;
-        self.judge(shortage)
+        self.judge(shortage)?;
+        self.judge_as_written(runner)
+    }
+
+    fn judge_as_written(&mut self, runner: &Runner<'_>) -> Result<(), Stop> {
+        if self.checks_as_written.is_empty() {
+            return Ok(());
+        }
+        runner.progress.describe("testing the requirements".to_owned());
+        self.lengths.clear();
+        let runs = self.run_seeds(runner, &self.changes(), self.last_seeds.clone(), Variant::AsPlanned)?;
+        judgement::judge_checks(&self.checks_as_written, &runs)
     }
 
     /// Runs exactly these settings, and raises the metrics to their settled levels.
@@ -316,10 +358,13 @@ impl<'a> Study<'a> {
             }
         }
         self.size_rates(&load);
+        self.spare_slow_gauges();
         let checks = self.gauge_checks();
         let target = self.target(&self.lifted())?;
         let trial = scenario_of(&target);
-        let messages = long_run::messages(trial, self.question.long_run.map(u64::from));
+        let given =
+            if self.is_short { Some(SHORT_RUN_MESSAGES) } else { self.question.long_run.map(u64::from) };
+        let messages = long_run::messages(trial, given);
         let is_set = |key: &str| self.is_set(key);
         self.lengths =
             steady_state::lengthen(trial, &checks, /* has random messages */ false, is_set).settings;
@@ -327,7 +372,12 @@ impl<'a> Study<'a> {
             self.lengths.extend(steady_state::log_warmup_for_gauges(trial, &checks));
         }
         let stretch = Stretch { trial, checks: &checks, messages, offered_per_s: load.rate_per_s };
+        let suffices = |lengthened: &Scenario| {
+            load.rate_per_s * Lengths::of(&Load::of(lengthened)).whole_ms() / 1e3 >= messages as f64
+                && short_runs::uncovered_without_faults(lengthened, &checks).is_none()
+        };
         if messages > 0
+            && !(self.is_short && suffices(scenario_of(&self.target(&self.lifted())?)))
             && let Some(long_run) = stretch.to(Length::LongRuns(1.0), /* fixed */ &[])
         {
             self.lengths.retain(|short| long_run.settings.iter().all(|long| long.key != short.key));
@@ -335,72 +385,14 @@ impl<'a> Study<'a> {
         }
         let target = self.target(&self.lifted())?;
         match short_runs::uncovered_without_faults(scenario_of(&target), &checks) {
-            Some(doubt) => {
-                let cause = format!("the runs would be too short to reach steady state: {doubt}");
-                Err(Stop::Failed(vec![Failure::new(Exit::NothingChecked, SUBJECT, cause)]))
-            }
+            Some(doubt) => Err(too_short(&doubt)),
             None => Ok(()),
         }
     }
 
-    /// Raises the peak of each limit to its use in these seeds.
-    fn measure(&mut self, runner: &Runner<'_>, seeds: Range<u64>) -> Result<(), Stop> {
-        let target = self.target(&[])?;
-        // The plan of the first seed has been inspected already.
-        for offset in seeds.clone().filter(|offset| *offset > 0) {
-            self.inspect(&target.plan(self.arguments.from + offset, &[]));
-        }
-        if self.has_flood {
-            self.settle_flood_defences(runner, &seeds)?;
-        }
-        let runs = self.run_raising_ungauged(runner, seeds.clone())?;
-        self.observe(&runs);
-        if self.has_faults && !self.has_flood {
-            self.observe_variant(runner, &seeds, Variant::Calm)?;
-        }
-        self.note_evictions(&runs.metrics);
-        rise::estimate(&mut self.limits, &runs.scenario);
-        advice::recommend(&mut self.limits, &self.scenario);
-        self.measured_seeds += runs.seeds;
-        self.checks = self.resolve_requirements(&runs.metrics)?;
-        self.measured = Some(runs);
-        Ok(())
-    }
-
-    /// Sizes the limits that confine a flood in runs without it.
-    fn settle_flood_defences(&mut self, runner: &Runner<'_>, seeds: &Range<u64>) -> Result<(), Stop> {
-        let is_defence = |limit: &&mut SizedLimit| limit.facts.confines_floods;
-        self.limits.iter_mut().filter(is_defence).for_each(|limit| limit.is_settled = false);
-        self.observe_variant(runner, seeds, Variant::WithoutFloods)?;
-        if self.has_faults {
-            self.observe_variant(runner, seeds, Variant::Calm)?;
-        }
-        self.limits.iter_mut().filter(is_defence).for_each(|limit| limit.is_settled = true);
-        advice::recommend(&mut self.limits, &self.scenario);
-        Ok(())
-    }
-
-    fn observe_variant(
-        &mut self,
-        runner: &Runner<'_>,
-        seeds: &Range<u64>,
-        variant: Variant,
-    ) -> Result<(), Stop> {
-        let removed = if variant == Variant::Calm { "faults" } else { "floods" };
-        runner.progress.describe(format!("measuring the peaks without {removed}"));
-        let runs = self.run_seeds(runner, &self.lifted(), seeds.clone(), variant)?;
-        self.observe(&runs);
-        Ok(())
-    }
-
-    fn observe(&mut self, runs: &Runs) {
-        for limit in self.limits.iter_mut().filter(|limit| !limit.is_settled) {
-            limit.observe(&runs.metrics, &runs.series);
-        }
-    }
-
-    fn resolve_requirements(&self, metrics: &Metrics) -> Result<Vec<Check>> {
-        let mut checks = Vec::new();
+    pub fn resolve_requirements(&mut self, metrics: &Metrics) -> Result<()> {
+        self.checks.clear();
+        self.checks_as_written.clear();
         for requirement in &self.question.require {
             let check = requirement.resolve(&[metrics]).map_err(|why| format!("--require {why}"))?;
             let is_diluted = has_script(&self.scenario) && !cannot_be_diluted(&check);
@@ -408,18 +400,15 @@ impl<'a> Study<'a> {
             let keeps_period =
                 check.column.has_fixed_period() && (has_script(&self.scenario) || !self.has_faults);
             if !self.lengths.is_empty() && !keeps_period && (is_diluted || check.depends_on_duration()) {
-                let text = &requirement.text;
-                return Err(format!(
-                    "--require '{text}' would change its meaning in a long run: add --vary KEY=LO..HI"
-                )
-                .into());
+                self.checks_as_written.push(check);
+            } else {
+                self.checks.push(check);
             }
-            checks.push(check);
         }
-        Ok(checks)
+        Ok(())
     }
 
-    fn target(&self, limits: &[Setting]) -> Result<Target> {
+    pub fn target(&self, limits: &[Setting]) -> Result<Target> {
         // A run reports an invalid plan.
         let settings = [limits, &self.lengths].concat();
         let mut target = target_with(self.name, &self.arguments.plan_options, &settings, None)?;

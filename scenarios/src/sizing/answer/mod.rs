@@ -317,6 +317,12 @@ impl Analysis<'_> {
     /// Describes the range in which noise decides the verdict. `None` for a list of values, or an exact
     /// answer.
     fn interval(&self, Boundary { good, bad }: Boundary, clearly_bad: Option<i64>) -> Option<String> {
+        if let Some(saturation) = self.search.saturation {
+            let [interval, value] = [self.range(good, bad), self.readable(saturation.value)];
+            return Some(format!(
+                "{interval}. The saturation is near {value}, and the answer keeps a margin from it."
+            ));
+        }
         let is_list = matches!(self.experiment.values, Values::List(_));
         let is_exact = clearly_bad == Some(bad) && !self.search.is_random();
         if is_list || is_exact {

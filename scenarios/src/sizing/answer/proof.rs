@@ -13,7 +13,7 @@ use groundhog_reports::format::simulated;
 impl Analysis<'_> {
     /// Describes the long runs of the `values` that the answer vouches for. `None` without an answer.
     pub(super) fn proof(&self, values: &[i64]) -> Option<String> {
-        if values.is_empty() || self.checks.is_empty() {
+        if values.is_empty() || self.checks.is_empty() || self.search.saturation.is_some() {
             return None;
         }
         let long_runs: Option<Vec<&Trial>> =

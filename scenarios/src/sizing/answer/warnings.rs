@@ -63,6 +63,12 @@ impl Analysis<'_> {
                 cycles.join(" and ")
             ));
         }
+        if self.search.saturation.is_some_and(|saturation| saturation.omits_faults) {
+            notes.push(
+                "The saturation is that without faults and attacks. A search with --require has them."
+                    .to_owned(),
+            );
+        }
         if self.limits_undelivered() {
             notes.extend(self.shortfall(finding));
         }

@@ -43,6 +43,15 @@ pub enum Values {
     List(Vec<i64>),
 }
 
+/// How a range is searched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Method {
+    General,
+    /// For the saturation with the default options, unless the scenario needs the general search.
+    CalmTrials,
+    OnlyCalmTrials,
+}
+
 /// Everything that decides which trials are run.
 pub struct Experiment<'a> {
     /// The scenario as the command line names it.
@@ -56,6 +65,7 @@ pub struct Experiment<'a> {
     pub requirements: Vec<Requirement>,
     /// The metrics to report besides the required ones.
     pub show: Vec<Selector>,
+    pub method: Method,
     pub sampling: Sampling,
     /// The precision of the search, and whether a confirmation follows it.
     pub options: Options,
@@ -64,7 +74,7 @@ pub struct Experiment<'a> {
     /// Whether trials set `REFUSAL_BOUND` to 100 %. They do if `refusal_bound` has made it a requirement.
     lifts_refusal_bound: bool,
     plan_options: &'a PlanOptions,
-    first_seed: u64,
+    pub first_seed: u64,
 }
 
 impl<'a> Experiment<'a> {
@@ -106,7 +116,17 @@ impl<'a> Experiment<'a> {
         let mut requirements = question.require;
         requirements.extend(refusal_bound);
         let mut default_precision = PRECISION_PERCENT;
+        let mut method = Method::General;
         if vary.is_range && requirements.is_empty() && vary.key == TRAFFIC.scale.path {
+            let options = [
+                question.seeds,
+                question.confirm_seeds,
+                question.long_run,
+                question.precision.map(u32::from),
+            ];
+            if options.iter().all(Option::is_none) {
+                method = Method::CalmTrials;
+            }
             requirements.push(Requirement::parse(UNSATURATED)?);
             default_precision = SATURATION_PRECISION_PERCENT;
         }
@@ -137,6 +157,7 @@ impl<'a> Experiment<'a> {
             requirements,
             lifts_refusal_bound,
             show: Selector::parse_list(&question.show).map_err(|why| format!("--show {why}"))?,
+            method,
             sampling,
             options: Options { precision_percent, confirm: vary.is_range && !skips_confirmation },
             long_run,
@@ -154,6 +175,8 @@ impl<'a> Experiment<'a> {
         let names_recovery = self.requirements.iter().any(Requirement::names_recovery)
             || self.show.iter().any(Selector::is_recovery);
         let target = target_with(self.name, self.plan_options, &settings, Some(self.first_seed))?;
+        Requirement::check_scopes(&self.requirements, scenario_of(&target))
+            .map_err(|why| format!("--require {why}"))?;
         let confirmed_kinds = Requirement::kinds_to_confirm(&self.requirements);
         let mut scoped_metrics = Requirement::scoped_metrics(&self.requirements);
         scoped_metrics.extend(self.show.iter().filter_map(|metric| metric.scoped.clone()));

@@ -6,9 +6,11 @@ mod long_runs;
 mod open_trial;
 mod pace;
 mod refusals;
+mod saturation;
 mod simulation;
 
 pub use estimate::Estimate;
+pub use saturation::Saturation;
 pub use simulation::{ran_to_end, run_experiment};
 
 use super::ending::Ending;
@@ -94,6 +96,31 @@ pub struct Trial {
 }
 
 impl Trial {
+    /// A trial that has not run yet.
+    fn new(value: i64, phase: Phase, randomness: Randomness, scenario: Scenario) -> Self {
+        Self {
+            value,
+            phase,
+            seeds: 0,
+            randomness,
+            scenario,
+            lengthening: Lengthening::default(),
+            length_settings: Vec::new(),
+            stretch_factor: None,
+            overrides: Vec::new(),
+            metrics: Metrics::default(),
+            series: Vec::new(),
+            assessments: Vec::new(),
+            adjustments: Vec::new(),
+            violated: None,
+            violating_seeds: 0,
+            ending: Ending::default(),
+            missing_headroom: None,
+            bottleneck: None,
+            repeat: String::new(),
+        }
+    }
+
     pub const fn is_stretched(&self) -> bool {
         self.stretch_factor.is_some()
     }
@@ -231,9 +258,16 @@ pub struct SearchTrials {
     pub lacks_senders: bool,
     /// Set if only a part of the range was searched.
     pub narrowed: Option<NarrowedRange>,
+    /// Set if calm trials have located the saturation.
+    pub saturation: Option<Saturation>,
 }
 
 impl SearchTrials {
+    fn forget_trials(&mut self) {
+        self.trials.clear();
+        self.saturation = None;
+    }
+
     /// The ends of the part of the `requested` range that is searched.
     pub fn searched_part(&self, requested: [i64; 2]) -> [i64; 2] {
         self.narrowed.as_ref().map_or(requested, |narrowed| narrowed.ends)

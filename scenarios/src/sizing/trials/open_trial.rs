@@ -102,25 +102,11 @@ impl OpenTrial {
         settings.extend_from_slice(&overrides);
         let scenario = scenario_of(&target).clone();
         let trial = Trial {
-            value,
-            phase,
-            seeds: 0,
-            randomness,
-            scenario,
             lengthening,
             length_settings,
             stretch_factor,
             overrides,
-            metrics: Metrics::default(),
-            series: Vec::new(),
-            assessments: Vec::new(),
-            adjustments: Vec::new(),
-            violated: None,
-            violating_seeds: 0,
-            ending: Ending::default(),
-            missing_headroom: None,
-            bottleneck: None,
-            repeat: String::new(),
+            ..Trial::new(value, phase, randomness, scenario)
         };
         let samples = vec![Vec::new(); experiment.requirements.len()];
         // Listed values are run for their metrics.

@@ -14,7 +14,7 @@ use crate::process::clock::Instant;
 use crate::requirements::metrics::Metrics;
 use crate::runner::campaign::tally::TargetResults;
 use crate::sizing::confirmation::has_flat_traffic;
-use crate::sizing::experiment::{Experiment, Values, by_combinations};
+use crate::sizing::experiment::{Experiment, Method, Values, by_combinations};
 use crate::sizing::runs::{Runner, out_of_time_failure};
 use crate::sizing::search::{self, Boundary, Oracle, Outlook, Phase, Reading, Support, WorstCase};
 use crate::sizing::sequential::{Goal, LARGE_RUN_MESSAGES, MAX_SEEDS};
@@ -88,7 +88,7 @@ pub(super) enum Stop {
 
 /// Runs the trials of a search in the simulator.
 pub(super) struct Simulation<'a> {
-    runner: &'a Runner<'a>,
+    pub runner: &'a Runner<'a>,
     pub experiment: &'a Experiment<'a>,
     pub measurements: &'a mut Measurements,
     pub search: SearchTrials,
@@ -117,6 +117,12 @@ impl Simulation<'_> {
                 return Ok(());
             }
         };
+        if experiment.method != Method::General && self.find_saturation(low, high)? {
+            return Ok(());
+        }
+        if experiment.method == Method::OnlyCalmTrials {
+            return Err(Stop::Refused);
+        }
         let [low, high] = self.narrow_to_applied([low, high])?;
         let (finding, mut result) = search::search(self, low, high, experiment.options);
         // The result of a hurried search depends on the speed of the machine, so it is never a final answer.

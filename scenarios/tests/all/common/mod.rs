@@ -54,7 +54,9 @@ pub fn stdout(output: &Output) -> String {
 
 /// Standard error as text.
 pub fn stderr(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    // Whether a command lasts long enough to log its progress depends on the machine.
+    let text = String::from_utf8_lossy(&output.stderr);
+    text.split_inclusive('\n').filter(|line| !line.starts_with("progress     ")).collect()
 }
 
 /// Replaces each run of white space by one space, so that a check does not depend on how lines are wrapped.

@@ -11,18 +11,14 @@ use std::ops::Range;
 /// A flood holds a node while it has at least one frame there for this many honest ones.
 const HONEST_PER_FLOOD_FRAME: u64 = 2;
 
-/// The frames that a node has finished with since its boot.
+/// The frames that a node has taken from its lanes, and not released.
 #[derive(Clone, Copy, Default)]
-pub(super) struct FinishedFrames {
+pub(super) struct FramesInWork {
     honest: u64,
     of_floods: u64,
-}
-
-/// The state of a node at the time when it took a frame from its lane.
-#[derive(Clone, Copy)]
-pub(super) struct Taken {
-    at: SimTime,
-    finished: FinishedFrames,
+    latest_of_flood: Option<FrameTag>,
+    /// Until when their hold on the node has been recorded.
+    recorded_until: SimTime,
 }
 
 impl FrameTag {
@@ -48,21 +44,27 @@ impl StreamsWorld<'_> {
         }
     }
 
-    pub(super) fn begin_frame_work(&mut self, node: NodeId) -> Taken {
-        Taken { at: self.now(), finished: self.volatile(node).finished_frames }
+    /// Records the time since the last change. A few frames of a flood among many honest ones wait for the node as those
+    /// do, and have not caused that wait.
+    pub(super) fn record_flood_work(&mut self, node: NodeId) {
+        let now = self.now();
+        let frames = &mut self.volatile(node).frames_in_work;
+        let since = std::mem::replace(&mut frames.recorded_until, now);
+        let is_held = frames.of_floods > 0 && frames.of_floods * HONEST_PER_FLOOD_FRAME >= frames.honest;
+        if is_held && let Some(tag) = frames.latest_of_flood {
+            self.hold_for_flood(&tag, Queue::Work(node), since..now);
+        }
     }
 
-    /// A few frames of a flood among many honest ones wait for the node as those do, and have not caused that wait.
-    pub(super) fn end_frame_work(&mut self, node: NodeId, tag: &FrameTag, taken: Taken) {
-        let finished = &mut self.volatile(node).finished_frames;
-        if tag.flood().is_none() {
-            finished.honest += 1;
-            return;
-        }
-        finished.of_floods += 1;
-        let of_floods = finished.of_floods - taken.finished.of_floods;
-        if of_floods * HONEST_PER_FLOOD_FRAME >= finished.honest - taken.finished.honest {
-            self.hold_for_flood(tag, Queue::Work(node), taken.at..self.now());
+    /// `change` is 1 if the node takes the frame, and -1 if it releases it.
+    pub(super) fn count_frame_in_work(&mut self, node: NodeId, tag: &FrameTag, change: i64) {
+        self.record_flood_work(node);
+        let frames = &mut self.volatile(node).frames_in_work;
+        if tag.flood().is_some() {
+            frames.of_floods = frames.of_floods.saturating_add_signed(change);
+            frames.latest_of_flood = Some(*tag);
+        } else {
+            frames.honest = frames.honest.saturating_add_signed(change);
         }
     }
 }

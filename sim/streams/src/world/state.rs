@@ -132,7 +132,7 @@ pub(super) struct VolatileState {
     /// Frames that the engine has received and is still processing, each with its message if it has one. A
     /// crash records them as lost.
     pub unreleased_frames: FxHashMap<FrameNumber, Option<MessageId>>,
-    pub finished_frames: super::flood_work::FinishedFrames,
+    pub frames_in_work: super::flood_work::FramesInWork,
     /// Messages to sign and send, per class.
     pub jobs: [Queue<SendJob>; 4],
     /// Messages that the sending tasks have taken and not sent.

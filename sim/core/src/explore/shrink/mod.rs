@@ -36,6 +36,7 @@ pub use nodes::without_unused_nodes;
 pub use observed::{Hints, shrink_with_hints};
 pub use runner::{CandidateResult, OutOfTime, Plans, Runner};
 pub use size::Size;
+pub use times::starts_of;
 
 pub use super::{SCHEDULE_SEEDS, schedule_seeds};
 use crate::outcome::Violation;

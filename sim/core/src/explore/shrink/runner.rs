@@ -1,7 +1,6 @@
 //! The interface through which the shrinker runs plans. The caller implements it, and so decides on threads
 //! and the deadline.
 
-use super::Size;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
 use crate::run::RunError;
@@ -30,9 +29,9 @@ pub trait Runner {
     /// [`RunError`] if the run has no outcome.
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError>;
 
-    /// Reports progress after every step: the size of the smallest failing plan and the number of runs so
+    /// Reports progress after every step: the smallest failing plan and the number of runs so
     /// far.
-    fn at(&mut self, _smallest: Size, _runs: u64) {}
+    fn at(&mut self, _smallest: &Plan, _runs: u64) {}
 }
 
 /// The deadline has passed, or the search was interrupted.

@@ -332,7 +332,7 @@ impl<'r> Search<'r> {
         self.weight = Weight::of(&plan);
         self.best = plan;
         self.best_run = run;
-        self.runner.at(Size::of(&self.best), self.runs);
+        self.runner.at(&self.best, self.runs);
     }
 }
 

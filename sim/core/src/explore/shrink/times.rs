@@ -7,6 +7,7 @@
 //! descending order.
 
 use super::OutOfTime;
+use super::Size;
 use super::search::Search;
 use crate::plan::{Entry, FaultKind, Plan, When};
 use crate::sorted::SortedSet;
@@ -68,7 +69,20 @@ fn truncated_at(plan: &Plan, limit_us: u64) -> Plan {
     for fault in &mut truncated.faults {
         fault.until_us = fault.until_us.map(|until_us| until_us.min(quiesce_us));
     }
+    truncated.truncate_traffic();
     truncated
+}
+
+/// If a plan has many messages: its first second or so, and ever longer starts of it. Together they cost less than the
+/// plan itself.
+pub fn starts_of(plan: &Plan) -> impl Iterator<Item = Plan> {
+    const MIN_MESSAGES: u64 = 20_000;
+    const FIRST_US: u64 = 2_000_000;
+    const GROWTH: u64 = 4;
+    let is_long = Size::of(plan).messages >= MIN_MESSAGES && !plan.protection.is_external();
+    let ends_us = std::iter::successors(is_long.then_some(FIRST_US), |us| us.checked_mul(GROWTH));
+    let starts = ends_us.take_while(|us| *us <= plan.quiesce_us / 2).map(|us| truncated_at(plan, us));
+    starts.filter(|start| start.check().is_ok())
 }
 
 /// Every instant in the plan, in order.

@@ -1,8 +1,6 @@
 //! The load on each group of nodes, and on the links between two groups.
 
 use crate::figures::LimitUse;
-use crate::plan::groups::{NodeRole, OTHERS};
-use crate::units::NodeId;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -19,7 +17,7 @@ pub struct GroupUse {
     /// The deliveries to its nodes in the measured time.
     pub received: u64,
     /// The index of the node that has the highest share of any kind, and that share.
-    pub(crate) busiest: u64,
+    pub busiest: u64,
     pub(crate) busiest_share: u64,
     pub processor: u64,
     pub disk: u64,
@@ -36,12 +34,6 @@ impl GroupUse {
             self.busiest = index;
             self.busiest_share = share;
         }
-    }
-
-    /// The name of its busiest node, given that of the group.
-    pub fn busiest_node(&self, group: &'static str) -> String {
-        let index = self.busiest as u16;
-        if group == OTHERS { NodeId(index).to_string() } else { NodeRole::member(group, index).to_string() }
     }
 
     /// The gauge that came closest to its limit, or the first of several.

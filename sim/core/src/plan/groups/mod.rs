@@ -7,7 +7,7 @@ mod links;
 mod role;
 
 pub use links::{BETWEEN, LINK_KEYS, LinkRule};
-pub use role::{HUBS, NodeRole, OTHERS, Roles, SPOKES};
+pub use role::{HUBS, NodeRole, OTHERS, Roles, SPOKES, node_name};
 
 use super::keys::{CLOCKS, MACHINES, MachineKeys};
 use super::stalls::Stalls;

@@ -137,13 +137,14 @@ impl Roles {
         self.places[node.index()].1
     }
 
-    /// Such as `gateways-3`, or `n7` for a node without a group.
     pub fn name(&self, node: NodeId) -> String {
-        match self.group(node) {
-            OTHERS => node.to_string(),
-            group => NodeRole::member(group, self.index(node)).to_string(),
-        }
+        node_name(self.group(node), self.index(node))
     }
+}
+
+/// Such as `gateways-3`, or `n7` for a node without a group.
+pub fn node_name(group: &'static str, index: u16) -> String {
+    if group == OTHERS { NodeId(index).to_string() } else { NodeRole::member(group, index).to_string() }
 }
 
 impl Plan {

@@ -149,7 +149,7 @@ declare! {
         sender_rate_per_s = 0, 0..=1_000_000_000_000, notation: Decimal, sends: true;
         /// Messages kept in flight by all senders together (a closed loop), instead of a rate.
         in_flight = 0, 0..=100_000, sends: true;
-        /// A list of flows, instead of one rate. Each has `from`, `to`, and `rate_per_s` or `sender_rate_per_s`, and can have `class`, `bytes`, `arrivals` and `jitter_us`.
+        /// A list of flows, instead of one rate. Each has `from`, `to`, and `rate_per_s` or `sender_rate_per_s`, and can have `name`, `via`, `class`, `bytes`, `accounts`, `new_accounts_per_s`, `arrivals` and `jitter_us`.
         flows = 0, SIZE, notation: Text, example: Some("LIST"), sends: true;
         /// Number of senders. They are added to the scenario's nodes.
         senders = 1, 1..=10_000;

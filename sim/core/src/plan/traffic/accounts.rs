@@ -8,7 +8,7 @@ use super::generate::{Sender, sample_key};
 use super::schedule::Arrivals;
 use super::{LoggedFlow, TRAFFIC};
 use crate::plan::{Draft, Notation};
-use crate::sorted::{SharedSort, SortedMap};
+use crate::sorted::{SharedSort, SortedMap, SortedSet};
 use crate::units::NodeId;
 use std::collections::VecDeque;
 
@@ -54,15 +54,18 @@ impl Accounts {
         }
         messages.order();
         let mut dice = draft.dice(flow.key(&ACCOUNTS).path, flow.index.unwrap_or(0) as u64);
-        let mut by_node = SortedMap::<NodeId, VecDeque<u16>>::new();
-        let mut new_accounts = 0;
+        let nodes = SortedSet::from_iter(senders.iter().map(|sender| sender.node));
+        let turns = nodes.len() as u128;
+        // The nodes take turns, and each has the number of the next new account that is its own.
+        let first_accounts = |(node, turn)| (node, (VecDeque::from_iter(0..in_use as u16), turn));
+        let mut by_node = SortedMap::from_iter(nodes.into_iter().zip(0_u128..).map(first_accounts));
         for (at_us, sender_index) in messages {
             let Sender { node, schedule, .. } = senders[sender_index as usize];
             let numbers = &mut logged[sender_index as usize].accounts;
-            let accounts = by_node.entry(node).or_insert_with(|| (0..in_use as u16).collect());
+            let (accounts, next_new) = by_node.get_mut(&node).expect("it is a sender");
             let due = u128::from(at_us) * u128::from(new_rate) / (US_PER_S * Notation::ONE as u128);
-            let place = if new_accounts < due {
-                new_accounts += 1;
+            let place = if *next_new < due {
+                *next_new += turns;
                 accounts.pop_front();
                 accounts.push_back(self.next_new(node));
                 in_use - 1

@@ -18,6 +18,8 @@ pub mod log;
 mod logged_flow;
 mod routes;
 pub mod schedule;
+mod stream_rates;
+mod truncate;
 
 pub(crate) use check::{check, extra_nodes, schedule_of};
 pub use conflicts::conflict;
@@ -26,6 +28,7 @@ pub use flows::{ACCOUNTS, FLOW_KEYS, Flow, FlowKeys, NEW_ACCOUNTS_PER_S};
 pub use generate::{Sender, Traffic, has_traffic_section, is_used};
 pub(crate) use logged_flow::LoggedFlow;
 pub(in crate::plan) use routes::Shape;
+pub use stream_rates::{StreamRate, stream_rates};
 
 use crate::plan::keys::{TRAFFIC, TrafficKeys};
 use crate::plan::{Action, Plan, Section};

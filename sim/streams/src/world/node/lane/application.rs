@@ -25,6 +25,8 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let stream = transaction.stream;
         // The application has a bounded mailbox for each class, and drops a message that does not fit.
         let has_room = process.if_alive(|world| {
+            // The frames of a flood in the same batch may be released only after this delivery.
+            world.record_flood_work(node);
             let has_room = world.reserve_mailbox_space(node, stream.class);
             if has_room {
                 self.count_duplicate(world, frame, verified);

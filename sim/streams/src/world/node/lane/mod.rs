@@ -10,7 +10,6 @@ mod checks;
 use super::Process;
 use super::events::Admission;
 use crate::conformance::verification::frames::Expected;
-use crate::world::flood_work::Taken;
 use crate::world::mail::MailId;
 use crate::world::prelude::*;
 use groundhog_engine::streams::chunks::Envelope;
@@ -60,7 +59,6 @@ struct TrackedFrame {
     inbound: Box<Inbound>,
     /// Its position among the lane's frames, from 1.
     position: u64,
-    taken: Taken,
     /// When the application's timeout for its admission expires, if it has one.
     deadline: OnceLock<MonotonicNs>,
     /// Set if it is the chunk that has completed a message.
@@ -95,9 +93,11 @@ impl Transport for SimLane<'_> {
             // Reassembly depends on which peers are connected.
             self.process.apply_connection_changes();
         }
+        let now = self.process.with_world(|world| {
+            world.count_frame_in_work(node, &inbound.tag, 1);
+            world.wall_now(node)
+        });
         // A hostile peer sends chunks even if no honest one does.
-        let (now, taken) =
-            self.process.with_world(|world| (world.wall_now(node), world.begin_frame_work(node)));
         self.process.reassembly_model().remove_expired(now);
         let route = if inbound.is_mail {
             EngineRoute::Hold
@@ -113,7 +113,6 @@ impl Transport for SimLane<'_> {
         let frame = TrackedFrame {
             inbound,
             position,
-            taken,
             deadline: OnceLock::new(),
             last_chunk: None,
             admission: None,
@@ -147,7 +146,7 @@ impl Transport for SimLane<'_> {
         }
         let node = self.process.node;
         self.process.if_alive(|world| {
-            world.end_frame_work(node, &frame.inbound.tag, frame.taken);
+            world.count_frame_in_work(node, &frame.inbound.tag, -1);
             world.finish_inbound(node, &frame.inbound);
         });
     }
