@@ -169,6 +169,8 @@ fn topic_of_figure(id: &str) -> &str {
         (RANGE_PREFIX, "recovery"),
         (GROUP_PREFIX, "group"),
         (LINKS_PREFIX, "group"),
+        ("peak-of-", "peak"),
+        ("limit-of-", "limit"),
     ];
     topics.into_iter().find(|(prefix, _)| id.starts_with(prefix)).map_or(id, |(_, topic)| topic)
 }

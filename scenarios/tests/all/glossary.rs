@@ -39,7 +39,10 @@ fn summary_terms(summary: &Value) -> Vec<String> {
     let mut words: Vec<String> = keys.cloned().collect();
     for (id, metric) in summary["figures"].as_object().expect("figures") {
         let counts = ["counts", "latency"].iter().filter_map(|shape| metric[*shape].as_object());
-        words.extend(counts.flat_map(serde_json::Map::keys).cloned());
+        // The scenario's author chooses the names of flows.
+        if !id.starts_with("flow-") {
+            words.extend(counts.flat_map(serde_json::Map::keys).cloned());
+        }
         let columns = metric["table"]["columns"].as_array().into_iter().flatten();
         words.extend(columns.filter_map(Value::as_str).map(str::to_owned));
         words.push(id.clone());

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const HEADER: &str = "message,from,to,class,offered_us,outcome,reason,fault,latency_us,times_acted,duplicated_by,last_reason,\
-    sender_us,flow_control_us,link_queue_us,link_us,processor_us,disk_us,mail_us,retry_us,other_us";
+    sender_us,flow_control_us,link_queue_us,link_us,processor_us,disk_us,mail_us,retry_us,other_us,flow,via";
 
 type Row<'a> = BTreeMap<&'a str, &'a str>;
 
@@ -22,6 +22,7 @@ fn check_counts(rows: &[Row<'_>], summary: &Value, printed: &str) {
     assert!(printed.contains(&format!("{} sent {delivered} delivered", rows.len())), "{printed}");
     for row in rows {
         let stages = HEADER.split(',').skip_while(|column| *column != "sender_us");
+        let stages = stages.take_while(|column| *column != "flow");
         let sum: Option<u64> = stages.map(|stage| row[stage].parse::<u64>().ok()).sum();
         assert_eq!(sum, row["latency_us"].parse().ok(), "{row:?}");
     }
