@@ -239,9 +239,13 @@ fn exhaustive_the_named_group_and_resource_are_those_whose_upgrade_helps_most() 
         let options =
             format!("--seed {seed} --set traffic.scale={:.2}", 1.7 * search["last_good"].as_f64().unwrap());
         let completed = |part| number(&figures(&text(part), &options)["throughput"]["counts"]["completed"]);
-        let best = PARTS.into_iter().max_by_key(|part| completed(part)).unwrap();
-        let named = figures(&text(""), &options)["groundhog-bottleneck"]["note"].take();
-        (named != best).then(|| format!("seed {seed}: {named} instead of {best}"))
+        let (most, best) = PARTS.into_iter().map(|part| (completed(part), part)).max().unwrap();
+        let original = figures(&text(""), &options);
+        let named = &original["groundhog-bottleneck"]["note"];
+        // A gain below 5 % can come from a mere change of the timing, so it need not be named.
+        let helps = 100 * most >= 105 * number(&original["throughput"]["counts"]["completed"]);
+        let is_right = named == best || (named.is_null() && !helps);
+        (!is_right).then(|| format!("{named} instead of {best} with {options} in\n{}", text("")))
     });
     assert_eq!(Vec::from_iter(wrong.into_iter().flatten()), [""; 0]);
 }
