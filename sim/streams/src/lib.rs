@@ -5,7 +5,8 @@
 pub(crate) mod checkers;
 #[doc(hidden)]
 pub mod config;
-mod conformance;
+#[doc(hidden)]
+pub mod conformance;
 pub(crate) mod coverage;
 mod cycles;
 #[doc(hidden)]

@@ -97,6 +97,7 @@ arguments! {
     hold: bool = Flag;
     wrong_route: bool = Flag;
     slotless: bool = Flag;
+    out_of_band: bool = Flag;
     disconnects: bool = Flag;
     lost_frames: u64 = UpTo(15);
     leaves_mail: bool = Flag;
@@ -125,6 +126,10 @@ arguments! {
     no_receipt: bool = Flag;
     /// The sender is only claimed, on the device's own connection (1) or on another (2).
     connection: Option<NonZeroU64> = UpTo(2);
+    /// The device has a new connection to the peer before the message arrives, or after it was first written.
+    reconnects: bool = Flag;
+    /// The machine shuts down as the message arrives.
+    shuts_down: bool = Flag;
     /// Selects a malformed frame, which arrives before the valid one.
     malformed: Option<NonZeroU64> = UpTo(23);
     /// How the writes of frames and of audit records end.
@@ -137,6 +142,8 @@ arguments! {
     /// When the receipt of a send arrives, and for which attempt.
     delay_ms: u64 = STALL;
     later_attempts: u64 = UpTo(3);
+    /// This many attempts get no receipt first.
+    lost_attempts: u64 = UpTo(2);
     /// It arrives as the first window closes (1), or a nanosecond before (2).
     at_window_end: Option<NonZeroU64> = UpTo(2);
     /// The notice of an opening arrives instead.

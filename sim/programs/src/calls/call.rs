@@ -1,6 +1,7 @@
 //! A call as a plan stores it, and its validation.
 
 use super::arguments::{ARG, Argument, Arguments};
+use super::circumstances::ClockMark;
 use super::engine::{Engine, NETWORK};
 use groundhog_core::plan::Action;
 use groundhog_core::units::{ActionId, MessageId, NodeId, SimTime};
@@ -147,6 +148,8 @@ pub struct Input {
     pub account: u64,
     pub sequence: u64,
     pub stamped: WallMs,
+    /// The wall clock when the node made the call.
+    pub(super) began: ClockMark,
 }
 
 impl Input {
@@ -194,6 +197,7 @@ impl Step {
             account: self.with.account + ordinal % accounts,
             sequence: self.with.sequence + ordinal / accounts,
             stamped: WallMs(wall.plus_ms(self.with.ahead_ms).0.saturating_sub(self.with.behind_ms)),
+            began: ClockMark::default(),
         })
     }
 }

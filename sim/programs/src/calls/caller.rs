@@ -1,7 +1,10 @@
 //! Makes the calls of one boot, and checks their results against what the node has done before.
 
+use super::answers::Answer;
 use super::call::{Input, Step, Verb};
+use super::circumstances::{Circumstances, ClockMark};
 use super::engine::{Engine, Target};
+use super::machine::MachineOptions;
 use super::settings::Settings;
 use crate::extra_host::extra_host;
 use futures_util::future::{BoxFuture, join_all, pending, select};
@@ -11,7 +14,10 @@ use groundhog_core::units::{ActionId, Life, MessageId};
 use groundhog_core::world::queue::Queue;
 use groundhog_engine::host::Host;
 use groundhog_engine::identity::{Did, signing::KeyPair};
+use groundhog_engine::units::WallMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +26,9 @@ pub enum Rule {
     Authentic,
     AtMostOnce,
     Ends,
+    TrueRefusal,
+    Reassembly,
+    MailOrder,
 }
 
 /// A case of a rule, and how the node has violated it, if it has.
@@ -37,8 +46,11 @@ pub struct History {
     keys: BTreeMap<u64, KeyPair>,
     /// The last sequence of each issued range, by its counter and its first sequence.
     issued: BTreeMap<([u64; 2], u64), u64>,
-    pub mail: Vec<super::streams::CarriedMail>,
+    pub(super) mail: Vec<super::streams::CarriedMail>,
     pub invitations: Invitations,
+    pub(super) streams: super::streams::Reasons,
+    pub(super) guard: super::guard::Reasons,
+    circumstances: Arc<Mutex<Circumstances>>,
 }
 
 /// Numbers the invitations to each account from 1.
@@ -73,6 +85,10 @@ pub struct Caller {
     pub peer: Peer,
     pub account: Did,
     pub history: Arc<Mutex<History>>,
+    /// It has a lock of its own, because the engine reads its clock at any time.
+    pub(super) circumstances: Arc<Mutex<Circumstances>>,
+    /// A bit for each [`Answer`] that this boot has given.
+    given_answers: Arc<AtomicU64>,
     /// The number of an [extra](super::extra) engine. Its messages are not those of the run, so only a model sees them.
     pub extra: Option<u32>,
 }
@@ -84,17 +100,64 @@ pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Caller {
     pub fn new(peer: Peer, history: Arc<Mutex<History>>, extra: Option<u32>) -> Self {
-        Self { account: peer.key_pair().public().did(), peer, history, extra }
+        let circumstances = Arc::clone(&locked(&history).circumstances);
+        let account = peer.key_pair().public().did();
+        Self { account, peer, history, circumstances, given_answers: Arc::default(), extra }
     }
 
     pub fn host(&self) -> Host {
-        if self.extra.is_some() { extra_host(&self.peer) } else { self.peer.host().clone() }
+        if self.extra.is_some() { extra_host(&self.peer) } else { MachineOptions::default().host(self) }
+    }
+
+    /// Counts the first answer of each kind as a coverage point.
+    pub fn answered(&self, answer: Answer) {
+        let bit = 1 << answer as u32;
+        if self.extra.is_none() && self.given_answers.fetch_or(bit, Ordering::Relaxed) & bit == 0 {
+            self.peer.observe(&answer);
+        }
+    }
+
+    /// The machine starts no further task in this boot.
+    pub fn shut_down(&self) {
+        locked(&self.circumstances).shuts_down_in = Some(self.peer.life());
+    }
+
+    pub(super) fn is_shutting_down(&self) -> bool {
+        locked(&self.circumstances).shuts_down_in == Some(self.peer.life())
+    }
+
+    /// Whether a disk call has failed in this boot.
+    pub(super) fn has_disk_failed(&self) -> bool {
+        locked(&self.circumstances).disk_failed_in == Some(self.peer.life())
+    }
+
+    pub(super) fn mark_clock(&self) -> ClockMark {
+        let now = self.peer.host().wall_now();
+        let mut circumstances = locked(&self.circumstances);
+        circumstances.add_reading(now);
+        circumstances.mark()
+    }
+
+    /// What the engine can have read from the wall clock since `mark`.
+    pub(super) fn clock_since(&self, mark: ClockMark) -> RangeInclusive<WallMs> {
+        locked(&self.circumstances).readings_since(mark)
+    }
+
+    /// Judges a refusal of `what`, such as a message.
+    pub fn justify(&self, what: impl std::fmt::Display, why: &str, is_confirmed: bool) {
+        let violation =
+            (!is_confirmed).then(|| format!("refused {what} as {why}, which its history does not confirm"));
+        self.peer.observe(&Case(Rule::TrueRefusal, violation));
     }
 
     pub async fn open(&self, engine: &Engine, opening: &Step) -> Option<Arc<dyn Target>> {
         let opener =
             (engine.configure)(&mut Settings { given: opening.settings.clone(), ..Settings::default() });
-        opener(self.clone()).await
+        let target = opener(self.clone()).await;
+        if target.is_none() {
+            self.justify("to open its store", "failed", self.has_disk_failed() || self.is_shutting_down());
+        }
+        target
     }
 
     pub fn start(&self, target: &Arc<dyn Target>, step: Arc<Step>) {
@@ -120,6 +183,7 @@ impl Caller {
     }
 
     async fn call(&self, target: &dyn Target, input: Input) {
+        let input = Input { began: self.mark_clock(), ..input };
         if let Err(why) = target.call(input.clone()).await {
             self.refused(&input, why);
         }

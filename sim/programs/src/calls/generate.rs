@@ -7,12 +7,13 @@
 //! - one order of magnitude each for counts, bytes and times. Its settings and most of its arguments are near that,
 //!   because a limit matters only to arguments of its own size.
 //!
-//! Every argument is then sampled anew for each call.
+//! Some nodes also have a [theme](super::themes). Every argument is then sampled anew for each call.
 
 use super::arguments::{ARG, Argument};
 use super::call::{Call, Verb};
 use super::engine::{Engine, Unit};
 use super::settings::Setting;
+use super::themes::{self, ONLY_IN_THEMES, Theme};
 use groundhog_core::plan::{ClockFault, Death, Dice, DiskFault, DiskOperation, FaultKind};
 use groundhog_core::units::NodeId;
 use std::collections::BTreeMap;
@@ -26,6 +27,10 @@ const COMMON: [&str; 5] = ["pause", "gap", ARG.held_ahead_ms.name, ARG.flipped_b
 const EXTREME_PER_MILLE: u64 = 150;
 const EXTREMES: [i64; 8] =
     [i64::MIN, -1, 0, 1 << 16, (1 << 16) * 1_000 + 1, 1 << 32, (1 << 32) + 1, i64::MAX];
+
+/// The share of the nodes with a theme, and of their calls that have each of its options.
+const THEME_PER_MILLE: u64 = 500;
+const THEME_RATE: u64 = 500;
 
 const LATEST_STEP_US: u64 = 80 * 86_400_000_000;
 
@@ -54,12 +59,16 @@ impl Timeline {
     pub fn generate(engine: &'static Engine, mut dice: Dice, faulty_node: Option<NodeId>) -> Self {
         // Large nodes take about half of the time.
         let large_unit = dice.weighted(&[(None, 92), (Some(Unit::Bytes), 6), (Some(Unit::Count), 2)]);
+        let has_theme = faulty_node.is_some() && large_unit.is_none() && dice.per_mille(THEME_PER_MILLE);
+        let themes = themes::of(engine.opening);
+        let theme = (has_theme && !themes.is_empty()).then(|| dice.weighted(themes));
         let mut generator = Generator {
             engine,
+            theme,
             work_left: if large_unit.is_some() { LARGE_WORK } else { SMALL_WORK },
             density: dice.between(50, if faulty_node.is_some() { 250 } else { 750 }),
             dice,
-            rates: BTreeMap::new(),
+            rates: theme.iter().flat_map(|theme| theme.options).map(|option| (*option, THEME_RATE)).collect(),
             weights: BTreeMap::new(),
             magnitudes: BTreeMap::new(),
             clock_offset_ms: 0,
@@ -76,6 +85,7 @@ impl Timeline {
 struct Generator {
     dice: Dice,
     engine: &'static Engine,
+    theme: Option<&'static Theme>,
     work_left: u64,
     /// The share of the rare options that the node uses at all, and the probability of each option, in thousandths.
     density: u64,
@@ -100,7 +110,7 @@ impl Generator {
     fn add_steps(&mut self, faulty_node: Option<NodeId>) {
         let mut verbs = vec![(Verb::Receive, 6)];
         for verb in self.engine.other_calls.iter().map(|(verb, _)| *verb).chain([Verb::Repeat]) {
-            verbs.push((verb, self.one_of(&[0, 1, 3])));
+            verbs.push((verb, self.one_of(if self.theme.is_some() { &[1, 3] } else { &[0, 1, 3] })));
         }
         let mut now_us = 0;
         for _ in 0..self.dice.between(20, 150) {
@@ -149,6 +159,10 @@ impl Generator {
         *self.dice.pick(items).expect("there are items")
     }
 
+    fn is_in_theme(&self, option: &str) -> bool {
+        self.theme.is_some_and(|theme| theme.options.contains(&option))
+    }
+
     fn sometimes(&mut self, option: &'static str) -> bool {
         if !self.rates.contains_key(option) {
             let rate = if USUAL.contains(&option) {
@@ -174,7 +188,14 @@ impl Generator {
             let arguments = Verb::Receive.arguments(self.engine).into_iter().flatten();
             let choices =
                 arguments.filter(|argument| argument.unit == Unit::Choice).map(|choice| Some(choice.name));
-            self.weights = choices.chain([None]).map(|choice| (choice, self.one_of(&[0, 1, 4]))).collect();
+            for choice in choices.chain([None]) {
+                let weight = match self.theme {
+                    None => self.one_of(&[0, 1, 4]),
+                    Some(_) if choice.is_some_and(|name| self.is_in_theme(name)) => 4,
+                    Some(_) => u32::from(choice.is_none()),
+                };
+                self.weights.insert(choice, weight);
+            }
         }
         let weights = Vec::from_iter(self.weights.clone().into_iter().filter(|(_, weight)| *weight > 0));
         if weights.is_empty() { None } else { self.dice.weighted(&weights) }
@@ -207,7 +228,8 @@ impl Generator {
 
     /// Each magnitude is that of a default limit, or a random one to which settings are then changed.
     fn settings(&mut self, large_unit: Option<Unit>) -> BTreeMap<&'static str, i64> {
-        let settings = self.engine.settings();
+        let mut settings = self.engine.settings();
+        settings.retain(|setting| !ONLY_IN_THEMES.contains(&setting.name));
         let defaults = settings.iter().map(|setting| (setting.unit, setting.default.unsigned_abs()));
         let limits = Vec::from_iter(defaults.chain(self.engine.constants.iter().copied()));
         let mut shares_changed = BTreeMap::new();
@@ -242,6 +264,15 @@ impl Generator {
             }
             with.extend(self.dice.pick(&candidates).copied());
         }
+        if let Some(theme) = self.theme {
+            self.magnitudes.extend(theme.magnitudes.iter().copied());
+            for (name, range) in theme.settings {
+                let value = self.dice.between(*range.start(), *range.end());
+                if value > 0 {
+                    with.insert(name, value.cast_signed());
+                }
+            }
+        }
         with
     }
 
@@ -264,8 +295,17 @@ impl Generator {
                     FailedFlush,
                     FailedDirectoryFlush { read_only: false },
                 ]);
-                let only_reads = fault == Error && self.dice.per_mille(500);
-                let operations = if only_reads { vec![DiskOperation::Read] } else { Vec::new() };
+                let operations = match fault {
+                    Error if self.dice.per_mille(700) => {
+                        vec![self.one_of(&[
+                            DiskOperation::Read,
+                            DiskOperation::Rename,
+                            DiskOperation::Remove,
+                        ])]
+                    }
+                    NoSpace if self.dice.per_mille(500) => vec![DiskOperation::Rename],
+                    _ => Vec::new(),
+                };
                 let skip = self.logarithmic(7) as u32;
                 let count = 1 + self.logarithmic(15) as u32;
                 Some(FaultKind::Disk { node, fault, operations, skip, count })
@@ -279,6 +319,9 @@ impl Generator {
         let choice = self.choice();
         let mut with = BTreeMap::new();
         for Argument { name, unit, .. } in verb.arguments(self.engine)? {
+            if ONLY_IN_THEMES.contains(&name) && !self.is_in_theme(name) {
+                continue;
+            }
             let value =
                 if unit == Unit::Choice { (choice == Some(name)).into() } else { self.unusual(name, unit) };
             with.insert(name, value);

@@ -1,6 +1,7 @@
 //! The protection whose actions are random calls. Each node has one engine. Where no model predicts the results, a
 //! comparison with an older build finds lost and delayed messages.
 
+use super::answers::{self, Answer};
 use super::call::{Call, Step, StepReader, Verb};
 use super::caller::{Caller, Case, History, Rule, locked};
 use super::engine::Engine;
@@ -27,13 +28,13 @@ use std::sync::{Arc, Mutex};
 
 /// The weights follow the number of things that can interact in each engine.
 const ENGINES: [(&Engine, u32); 4] =
-    [(&streams::ENGINE, 12), (&guard::ENGINE, 3), (&registry::CALLS, 1), (&receipts::CALLS, 1)];
+    [(&streams::ENGINE, 12), (&guard::ENGINE, 3), (&registry::CALLS, 1), (&receipts::CALLS, 4)];
 
 /// A call that makes no progress for this long never ends.
 const PATIENCE_US: u64 = 3_600_000_000;
 
 /// The id and the statement of each [`Rule`].
-const RULES: [(&str, &str); 3] = [
+const RULES: [(&str, &str); 6] = [
     ("calls/authentic", "No engine accepts a forged message."),
     (
         "calls/at-most-once",
@@ -41,6 +42,18 @@ const RULES: [(&str, &str); 3] = [
          eviction if it has no store.",
     ),
     ("calls/ends", "Every call returns and every frame is released, unless the node crashes."),
+    (
+        "calls/true-refusal",
+        "Each refusal has a reason that the node's earlier calls, its clock or a failed disk call confirm.",
+    ),
+    (
+        "calls/reassembly",
+        "The result of each chunk, and the victims of each eviction, match a reference model.",
+    ),
+    (
+        "calls/mail-order",
+        "A drain pass makes mail stale that is not due yet only for more mail that is valid and due.",
+    ),
 ];
 
 struct RuleJudge<const RULE: usize>;
@@ -59,6 +72,12 @@ impl<const RULE: usize> Judge for RuleJudge<RULE> {
             }
             _ => {}
         }
+        // An answer is no case of any rule, so one of them counts the coverage for all.
+        if RULE == Rule::TrueRefusal as usize
+            && let Some(answer) = value.downcast_ref::<Answer>()
+        {
+            found.reached(answer.point());
+        }
     }
 }
 
@@ -69,6 +88,9 @@ fn invariants() -> Vec<Box<dyn Invariant>> {
         judged(RuleJudge::<1>),
         judged(RuleJudge::<2>),
         no_panic,
+        judged(RuleJudge::<3>),
+        judged(RuleJudge::<4>),
+        judged(RuleJudge::<5>),
         registry::model(),
         receipts::model(),
     ]
@@ -153,6 +175,7 @@ impl Calls {
             sections: vec![TimeKeys::SECTION, MachineKeys::SECTION],
             invariants,
             bugs,
+            coverage: answers::COVERAGE.to_vec(),
             ..Vocabulary::default()
         })
     }

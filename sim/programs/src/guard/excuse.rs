@@ -84,5 +84,8 @@ fn is_lease_damaged(view: &dyn View, node: NodeId) -> bool {
     let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
     let is_readable = lease.damage.iter().chain(&effects).all(|effect| is_harmless(effect.cause))
         && matches!(view.visible_image(node, lease.name), RecordImage::Whole { .. });
-    lease.is_bad() && !lease.damage.is_empty() && !is_readable
+    // No read meets the fault if it has lost the journal into which the lease was imported, and left only a marker.
+    let is_lost =
+        effects.iter().any(|effect| effect.destroyed(|image| matches!(image, RecordImage::Whole { .. })));
+    lease.is_bad() && (!lease.damage.is_empty() || is_lost) && !is_readable
 }

@@ -98,10 +98,15 @@ pub(super) enum Call {
         frame: Option<Frame>,
         verdict: Result<Received, Dropped>,
     },
+    /// The engine has dropped a message, because its backlog of this size is full.
+    Busy {
+        max_backlog: usize,
+    },
     /// The engine starts to write a frame to a connection.
     Write {
         to: Did,
         frame: Option<Frame>,
+        connections: Connections,
     },
     WriteEnded {
         to: Did,
@@ -129,10 +134,20 @@ pub(super) enum Call {
         attempt: Attempt,
         reason: GaveUp,
     },
-    /// The application could not write that log record.
-    AuditFailed,
+    AuditEnded {
+        is_written: bool,
+    },
     /// The application has read the counters.
     CountersRead(FailureCounts),
+}
+
+/// The connections to a peer at the start of a write.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Connections {
+    /// The one that the engine has chosen, if any.
+    pub chosen: Option<ConnectionId>,
+    /// The one that the device names for the next frame.
+    pub current: Option<ConnectionId>,
 }
 
 /// How a send ended: the engine's result, or a cancellation.
@@ -281,8 +296,8 @@ impl ObservedReceipts {
         }
         let bytes = retagged.as_ref().unwrap_or(bytes);
         let verdict = self.receipts.receive(from, bytes);
-        // The model has no backlog, so it sees such a refusal only if the backlog has room.
-        if verdict == Err(Dropped::Busy) && self.counters().backlog >= self.max_backlog {
+        if verdict == Err(Dropped::Busy) && matches!(frame, Some(Frame::Message { .. })) {
+            self.observer.observe(Call::Busy { max_backlog: self.max_backlog });
             return verdict;
         }
         if let (Ok(_), Some(Frame::Message { message, attempt: number })) = (verdict, &frame) {
@@ -294,6 +309,11 @@ impl ObservedReceipts {
         }
         self.observer.observe(Call::Receive { from, frame, verdict });
         verdict
+    }
+
+    /// Passes a frame to the engine while its machine shuts down, which the model does not follow.
+    pub fn receive_unobserved(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
+        self.receipts.receive(from, bytes)
     }
 
     /// The engine compares the bodies of introductions, so a duplicate needs the tag of its first copy. Returns the
@@ -314,27 +334,49 @@ impl ObservedReceipts {
     }
 }
 
-/// The connection on which every simulated device writes to its peers. An attacker has another one.
-pub(super) const OWN_CONNECTION: ConnectionId = ConnectionId(0);
-
 /// Reports each call of the engine, and forwards it to `device`.
 struct ObservedDevice<D> {
     observer: Observer,
     device: D,
 }
 
-impl<D: Device> Device for ObservedDevice<D> {
-    fn send(&self, to: Did, bytes: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+impl<D: Device> ObservedDevice<D> {
+    fn write(
+        &self,
+        chosen: Option<ConnectionId>,
+        to: Did,
+        bytes: Bytes,
+    ) -> BoxFuture<'static, Result<(), Cause>> {
         let frame = wire::decode(&bytes);
-        self.observer.observe(Call::Write { to, frame: frame.clone() });
+        let connections = Connections { chosen, current: self.device.connection_to(to) };
+        self.observer.observe(Call::Write { to, frame: frame.clone(), connections });
         let began = Duration::from_nanos(self.observer.peer.host().monotonic_now().0);
         let write =
             PendingWrite { observer: self.observer.clone(), to, frame, began, result: WriteResult::Dropped };
-        self.device.send(to, bytes).inspect(|result| write.complete(result.is_ok())).boxed()
+        let writing = match chosen {
+            Some(connection) => self.device.send_on(connection, to, bytes),
+            None => self.device.send(to, bytes),
+        };
+        writing.inspect(|result| write.complete(result.is_ok())).boxed()
+    }
+}
+
+impl<D: Device> Device for ObservedDevice<D> {
+    fn send(&self, to: Did, bytes: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        self.write(None, to, bytes)
     }
 
-    fn connection_to(&self, _: Did) -> Option<ConnectionId> {
-        Some(OWN_CONNECTION)
+    fn connection_to(&self, to: Did) -> Option<ConnectionId> {
+        self.device.connection_to(to)
+    }
+
+    fn send_on(
+        &self,
+        connection: ConnectionId,
+        to: Did,
+        bytes: Bytes,
+    ) -> BoxFuture<'static, Result<(), Cause>> {
+        self.write(Some(connection), to, bytes)
     }
 
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled> {
@@ -354,7 +396,7 @@ impl<D: Device> Device for ObservedDevice<D> {
         let observer = self.observer.clone();
         observer.observe(Call::Audit { attempt, reason });
         let audit = self.device.audit(attempt, reason);
-        async move { audit.await.inspect_err(|_| observer.observe(Call::AuditFailed)) }.boxed()
+        audit.inspect(move |result| observer.observe(Call::AuditEnded { is_written: result.is_ok() })).boxed()
     }
 }
 

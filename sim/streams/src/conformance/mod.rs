@@ -5,15 +5,15 @@
 //! next event.
 
 mod audit;
-pub mod carrier;
-pub mod defaults;
-pub mod drain;
-pub mod framing;
-pub mod limits;
-pub mod namespace;
+pub(crate) mod carrier;
+pub(crate) mod defaults;
+pub(crate) mod drain;
+pub(crate) mod framing;
+pub(crate) mod limits;
+pub(crate) mod namespace;
 pub mod reassembly;
-pub mod references;
-pub mod scheduler;
-pub mod verification;
+pub(crate) mod references;
+pub(crate) mod scheduler;
+pub(crate) mod verification;
 
 pub use audit::{Audit, AuditResult, Auditor, Component};

@@ -1,16 +1,19 @@
 //! A model of the engine's chunk reassembly, for the invariant `links/reassembly`.
 //!
 //! The model predicts the memory in use and the *outcome* of each chunk. An outcome is one of the engine's
-//! ids: `waits`, `complete`, or the reason for a refusal. The engine chooses which departed peers it evicts, and
-//! the model reads that from its state.
+//! ids: `waits`, `complete`, or the reason for a refusal. The engine chooses which departed peers lose their
+//! tombstones, and the model reads that from its state. They lose their chunks in the order of their last activity.
 
 use super::Auditor;
+use crate::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::model::specified::MAX_LIFETIME_MS;
 use bytes::Bytes;
 use groundhog_core::sorted::{SortedMap, SortedSet};
 use groundhog_engine::identity::Did;
-use groundhog_engine::streams::chunks::{Chunk, Envelope, Reassembly, ReassemblyLimits, cut};
+use groundhog_engine::streams::chunks::{
+    Chunk, Envelope, Reassembled, Reassembly, ReassemblyLimits, Rejected, cut,
+};
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::transaction::TransactionId;
@@ -114,7 +117,7 @@ pub struct ReassemblyModel {
     /// Reports each difference between the engine and the model as a violation.
     auditor: Auditor,
     limits: ReassemblyLimits,
-    /// The peers that have entries.
+    /// The peers that have entries, the least recently active first.
     peers: Vec<(Did, PeerModel)>,
     connected: SortedSet<Did>,
     /// The messages that have lost chunks to an eviction, each with the peer that delivered them.
@@ -311,15 +314,21 @@ impl ReassemblyModel {
     /// Evicts the departed peers that the engine has evicted for a chunk, and returns whether the chunk fits now.
     fn evict_departed_to_fit(&mut self, cost: usize, new_entries: usize, actual: &Reassembly) -> bool {
         let mut freed = Vec::new();
+        let mut has_spared_older_peer = false;
         for peer in Vec::from_iter(self.departed().map(|(peer, _)| *peer)) {
-            if actual.pending_of(&peer) == 0 {
-                freed.extend(self.evict(peer, actual));
+            if actual.pending_of(&peer) > 0 {
+                has_spared_older_peer = true;
+            } else if let Some(chunks) = self.evict(peer, actual) {
+                self.auditor.require(
+                    !has_spared_older_peer,
+                    "a departed peer was evicted before a less recently active one",
+                );
+                freed.push(chunks);
             }
         }
-        // In any order of evictions, the last one was needed.
         let was_needed =
             |&(bytes, entries): &_| !self.has_room(cost + bytes, new_entries + entries, &|_| true);
-        let is_justified = freed.is_empty() || freed.iter().any(was_needed);
+        let is_justified = freed.last().is_none_or(was_needed);
         self.auditor.require(is_justified, "more departed peers were evicted than a chunk needed");
         let fits = self.has_room(cost, new_entries, &|_| true);
         let could_fit = self.has_room(cost, new_entries, &|peer| self.connected.contains(peer));
@@ -337,8 +346,10 @@ impl ReassemblyModel {
     fn evict_if_too_many_peers(&mut self, actual: &Reassembly) {
         let is_kept = |peer| actual.pending_of(peer) + actual.tombstones_of(peer) > 0;
         if self.peers.len() >= MAX_PEERS
-            && let Some(&(victim, _)) =
-                self.departed().min_by_key(|(peer, model)| (!model.partial.is_empty(), is_kept(peer)))
+            && let Some(&(victim, _)) = self.departed().min_by_key(|(peer, model)| {
+                let has_chunks = !model.partial.is_empty();
+                (has_chunks, has_chunks || is_kept(peer))
+            })
         {
             self.evict(victim, actual);
             self.peers.retain(|(peer, _)| *peer != victim);
@@ -416,6 +427,17 @@ impl ReassemblyModel {
         }
         model.partial.remove(&key);
         "complete"
+    }
+}
+
+/// The id of what reassembly did with a chunk.
+pub const fn outcome_id(result: &Result<Reassembled, Rejected>) -> &'static str {
+    match result {
+        Ok(Reassembled::Waits) => "waits",
+        Ok(Reassembled::Duplicate) => "duplicate",
+        Ok(Reassembled::AlreadyComplete) => CHUNK_AFTER_COMPLETION,
+        Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
+        Err(rejected) => rejected.id(),
     }
 }
 

@@ -106,9 +106,9 @@ fn only_a_connected_peer_may_keep_another_one_out() {
 }
 
 #[test]
-fn any_departed_peer_may_be_evicted_but_no_more_than_needed() {
+fn only_the_least_recently_active_departed_peer_is_evicted() {
     // Peers 1 and 2 have left, and peer 3 is connected. Their chunks fill the memory when that of peer 4 arrives.
-    for (evicted, is_allowed) in [(&[1_u8][..], true), (&[2], true), (&[1, 2], false), (&[3], false)] {
+    for (evicted, is_allowed) in [(&[1_u8][..], true), (&[2], false), (&[1, 2], false), (&[3], false)] {
         let violated = violated_by(Component::Reassembly, |auditor| {
             let limits = ReassemblyLimits { cost_bytes: 3 * 132, ..ReassemblyLimits::DEFAULT };
             let mut model = ReassemblyModel::new(limits, auditor);

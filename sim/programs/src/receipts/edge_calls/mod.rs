@@ -1,7 +1,7 @@
 //! Starts the calls that `probes` and `probe_floods` ask for.
 //!
-//! The reference model checks the random and the fixed calls. It covers neither the backlog nor invitations, so
-//! `backlog` and `introduction` run cases that bring their own expected results.
+//! The reference model checks the random and the fixed calls. Those rarely meet the exact limits of the backlog
+//! and of invitations, so `backlog` and `introduction` run cases that bring their own expected results.
 
 mod backlog;
 mod introduction;

@@ -1,10 +1,11 @@
-//! The [random calls](crate::calls) of the receipts engine and its introductions. The reference model
-//! checks those of the engine.
+//! The [random calls](crate::calls) of the receipts engine and its introductions, which reference models check.
 
 mod device;
+mod introductions;
 
 use super::Config;
-use super::calls::{CopyTag, Instance, OWN_CONNECTION, ObservedReceipts, Observer, SendResult};
+use super::calls::{CopyTag, Instance, ObservedReceipts, Observer, SendResult};
+use super::edge_calls::CheckedCase;
 use super::keys::RECEIPTS;
 use super::timing::Timing;
 use super::wire;
@@ -14,15 +15,16 @@ use crate::calls::caller::locked;
 use crate::calls::engine::{Engine, Opener, Target, Unit};
 use crate::calls::settings::{Setting, Settings};
 use bytes::Bytes;
-use device::CalledDevice;
+use device::{CalledDevice, OTHER_CONNECTION};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Either, maybe_done, pending, ready, select};
 use groundhog_engine::identity::{Did, signing::sha256};
 use groundhog_engine::receipts::introduction::{Introductions, Nonce};
+use groundhog_engine::receipts::waits::{MAX_JITTER, RETRY_DELAYS};
 use groundhog_engine::receipts::{
-    Attempt, ConnectionId, Dropped, Jitter, Kind, Message, MessageId, ReceiptsConfig, Received, Sender,
-    frame::Frame,
+    Attempt, Dropped, Jitter, Kind, Message, MessageId, ReceiptsConfig, Received, Sender, frame::Frame,
 };
+use std::num::NonZeroU64;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -45,6 +47,8 @@ pub const ENGINE: Engine = Engine {
         ARG.malformed,
         ARG.write_ms,
         ARG.write_fails,
+        ARG.reconnects,
+        ARG.shuts_down,
     ],
     other_calls: &[(
         Verb::Send,
@@ -57,6 +61,8 @@ pub const ENGINE: Engine = Engine {
             ARG.write_ms,
             ARG.write_fails,
             ARG.resends,
+            ARG.reconnects,
+            ARG.lost_attempts,
             // These describe the receipt.
             ARG.flipped_bit,
             ARG.delay_ms,
@@ -105,11 +111,13 @@ fn configure(settings: &mut Settings) -> Opener {
         faults: Default::default(),
     };
     let max_backlog = settings.read(Setting::new("max_backlog", ReceiptsConfig::DEFAULT.max_backlog as i64));
+    let names_connections = !settings.flag("unnamed_connections");
     Box::new(move |caller| {
         let observer = Observer::new(&caller.peer, Instance::Extra(caller.extra.unwrap_or(0)), config);
         let engine_config = ReceiptsConfig { max_backlog, ..config.engine_config(&caller.peer) };
         let host = caller.host();
-        let device = CalledDevice::new(caller, observer.clone(), config.seen_capacity.get());
+        let device =
+            CalledDevice::new(caller, observer.clone(), config.seen_capacity.get(), names_connections);
         let receipts = ObservedReceipts::new(&host, observer, device.clone(), engine_config);
         Box::pin(ready(Some(Arc::new(CalledReceipts { receipts, device, timing, copies: 0.into() }) as _)))
     })
@@ -152,12 +160,32 @@ struct CalledReceipts {
 }
 
 impl CalledReceipts {
-    fn deliver(&self, step: &Step, from: Did, frame: &Frame) -> Result<Received, Dropped> {
-        let sender = match step.with.connection {
-            Some(nth) => Sender::ClaimedOn(from, ConnectionId(OWN_CONNECTION.0 + nth.get() - 1)),
+    fn sender(&self, step: &Step, from: Did) -> Sender {
+        match step.with.connection.map(NonZeroU64::get) {
+            Some(_) if !self.device.names_connections => Sender::Claimed(from),
+            Some(1) => Sender::ClaimedOn(from, self.device.connection(from)),
+            Some(_) => Sender::ClaimedOn(from, OTHER_CONNECTION),
             None if step.is_forged() => Sender::Claimed(from),
             None => Sender::Bound(from),
-        };
+        }
+    }
+
+    /// A message arrives while the machine shuts down. No task can answer it, so the engine must drop it.
+    fn shut_down(&self, input: &Input, from: Did, frame: &Frame) {
+        let caller = &self.device.caller;
+        caller.shut_down();
+        let verdict = self.receipts.receive_unobserved(self.sender(&input.step, from), &wire::encode(frame));
+        let actual = if verdict.is_ok() { "taken" } else { "dropped" };
+        caller.peer.observe(&CheckedCase {
+            case: "a message during a shutdown",
+            actual,
+            expected: "dropped",
+        });
+        caller.peer.exit_and_restart("shut-down");
+    }
+
+    fn deliver(&self, step: &Step, from: Did, frame: &Frame) -> Result<Received, Dropped> {
+        let sender = self.sender(step, from);
         if let Some(nth) = step.with.malformed {
             let _ = self.receipts.receive(sender, &malformed(frame, nth.get()));
         }
@@ -190,6 +218,13 @@ impl CalledReceipts {
             lookalike(step, Attempt { peer: keys.public().did(), message, number });
         self.device.state().writers.insert(id, Arc::clone(step));
         let frame = Frame::Message { message: Message { kind, id, body: body.clone() }, attempt: number };
+        if step.with.reconnects {
+            self.device.reconnect(peer);
+        }
+        if step.with.shuts_down {
+            self.shut_down(input, peer, &frame);
+            return Ok(());
+        }
         if self.deliver(step, peer, &frame).map_err(|reason| reason.id())? != Received::Recorded {
             return Err("duplicate");
         }
@@ -197,8 +232,8 @@ impl CalledReceipts {
         Ok(())
     }
 
-    /// Delivers a lookalike of a receipt, if the call has one, then the receipt and a duplicate. Returns whether the
-    /// receipt has ended its send.
+    /// Delivers a lookalike of a receipt, if the call has one, and a copy on the previous connection, if there is one.
+    /// Then come the receipt and a duplicate. Returns whether the receipt has ended its send.
     fn answer(&self, step: &Step, receipt: Attempt) -> bool {
         let deliver = |Attempt { peer, message: id, number }| {
             let frame = if step.with.notice {
@@ -211,7 +246,13 @@ impl CalledReceipts {
         if step.with.lookalike_bit.is_some() {
             deliver(lookalike(step, receipt));
         }
-        let is_acknowledged = deliver(receipt);
+        let on_previous =
+            self.device.previous_connection(receipt.peer).filter(|_| self.device.names_connections);
+        let mut is_acknowledged = on_previous.is_some_and(|connection| {
+            let frame = wire::encode(&Frame::Receipt { id: receipt.message, attempt: receipt.number });
+            self.receipts.receive(Sender::ClaimedOn(receipt.peer, connection), &frame).is_ok()
+        });
+        is_acknowledged |= deliver(receipt);
         deliver(receipt);
         is_acknowledged
     }
@@ -219,15 +260,22 @@ impl CalledReceipts {
     async fn send_and_answer(&self, step: &Step, to: Did, message: Message) -> SendResult {
         let caller = &self.device.caller;
         let with = &step.with;
-        let receipt = Attempt { peer: to, message: message.id, number: 1 + with.later_attempts as u32 };
+        let number = 1 + (with.lost_attempts + with.later_attempts) as u32;
+        let receipt = Attempt { peer: to, message: message.id, number };
         let jitter = Jitter([u16::try_from(with.jitter).unwrap_or(u16::MAX); 2]);
-        let delay = match with.at_window_end {
+        let mut delay = match with.at_window_end {
             Some(nth) => self.timing.window(message.kind) - Duration::from_nanos(nth.get() - 1),
             None => Duration::from_millis(with.delay_ms),
         };
+        for retry_delay in &RETRY_DELAYS[..with.lost_attempts as usize] {
+            delay += self.timing.window(message.kind) + *retry_delay + MAX_JITTER;
+        }
         let mut first =
             Box::pin(maybe_done(self.receipts.send(to, message.clone(), jitter, caller.cancellation(step))));
         first.as_mut().now_or_never();
+        if with.reconnects {
+            self.device.reconnect(to);
+        }
         // The delay is polled first, so that a receipt can arrive before the send notices the end of its window.
         if let Either::Right(((), rest_of_delay)) = select(pin!(caller.stall_for(delay)), &mut first).await {
             rest_of_delay.await;
@@ -257,9 +305,7 @@ impl CalledReceipts {
         let to = caller.keys_of(*account).public().did();
         let kind = kind_of(step);
         if kind == Kind::Opening {
-            let nonce = Nonce(locked(&caller.history).invitations.next(*account).to_be_bytes());
-            let now = caller.peer.host().monotonic_now();
-            self.device.state().introductions.invite(to, nonce, now).map_err(|error| error.id())?;
+            self.device.state().introductions.invite(to, *account)?;
         }
         // The ids of one call are alike, and its accounts share them. No lookalike has the id of another call.
         let digest = sha256(&[&step.action.0.to_be_bytes()]);

@@ -2,7 +2,7 @@
 //! them with the reference models.
 
 use super::Process;
-use crate::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
+use crate::conformance::reassembly::outcome_id;
 use crate::event::transaction::{Answer, Passage, Transaction};
 use crate::metrics::refusal::Refused;
 use crate::model::names::DigestKey;
@@ -11,7 +11,7 @@ use crate::world::prelude::*;
 use crate::world::state::SubmittedTransaction;
 use groundhog_engine::CommitError;
 use groundhog_engine::store::name::record_name;
-use groundhog_engine::streams::chunks::{Envelope, Reassembled};
+use groundhog_engine::streams::chunks::Envelope;
 use groundhog_engine::streams::node::{ReceiveError, Step};
 use groundhog_engine::streams::quota::MessageLimit;
 use groundhog_engine::streams::record::storage_key;
@@ -148,13 +148,7 @@ impl Process {
         };
         let counters = reassembly.counters();
         let saturate = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
-        let outcome = match result {
-            Ok(Reassembled::Waits) => "waits",
-            Ok(Reassembled::Duplicate) => "duplicate",
-            Ok(Reassembled::AlreadyComplete) => CHUNK_AFTER_COMPLETION,
-            Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
-            Err(rejected) => rejected.id(),
-        };
+        let outcome = outcome_id(result);
         // Both counters also rise between chunks.
         let overflowed_before =
             self.overflowed_tombstones.swap(counters.tombstones_overflowed, Ordering::Relaxed);

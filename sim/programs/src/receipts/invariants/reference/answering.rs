@@ -7,6 +7,7 @@
 use super::{TIMER_SLACK, timing_error};
 use crate::receipts::calls::{AnswerKey, CopyTag, WriteResult};
 use groundhog_core::sorted::SortedMap;
+use groundhog_engine::receipts::ConnectionId;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -17,11 +18,18 @@ struct Pending {
     window: Duration,
 }
 
+/// The connection of a copy. The receipt of a reply must use it, and any other answer may.
+#[derive(Clone, Copy)]
+pub struct WayBack {
+    pub arrived_on: Option<ConnectionId>,
+    pub is_required: bool,
+}
+
 /// The copies that need the same answer. Their writes are indistinguishable.
 #[derive(Default)]
 struct PendingCopies {
     /// The copies whose answers are not being written yet, in order of arrival.
-    unanswered: VecDeque<Pending>,
+    unanswered: VecDeque<(Pending, WayBack)>,
     /// The writes in progress.
     writing: Vec<Pending>,
     /// The copies that are not duplicates, and so have a handler to start.
@@ -48,25 +56,44 @@ impl AnswerModel {
         Self { answers_at_once, ..Self::default() }
     }
 
+    /// The number of answers that are owed or being written.
+    pub fn len(&self) -> usize {
+        self.answers.values().map(|copies| copies.unanswered.len() + copies.writing.len()).sum()
+    }
+
     /// Records that an admitted copy needs an answer. `new_copy` is its tag, or `None` if it is a duplicate.
     pub fn expect_answer(
         &mut self,
         answer: AnswerKey,
         new_copy: Option<CopyTag>,
+        way_back: WayBack,
         window: Duration,
         now: Duration,
     ) {
         let copies = self.answers.entry(answer).or_default();
-        copies.unanswered.push_back(Pending { since: now, window });
+        copies.unanswered.push_back((Pending { since: now, window }, way_back));
         copies.recorded.extend(new_copy);
     }
 
     /// Checks that a write which starts now answers a copy, and is on time.
-    pub fn write(&mut self, answer: AnswerKey, now: Duration) -> Result<(), String> {
+    pub fn write(
+        &mut self,
+        answer: AnswerKey,
+        connection: Option<ConnectionId>,
+        now: Duration,
+    ) -> Result<(), String> {
         let id = answer.id;
         let copies = self.answers.entry(answer).or_default();
-        let Some(Pending { since, window }) = copies.unanswered.pop_front() else {
+        if copies.unanswered.is_empty() {
             return Err(format!("wrote a receipt for message {id} that matches no unanswered copy"));
+        }
+        let ways_back = || copies.unanswered.iter().map(|(_, way_back)| way_back);
+        let on_same_connection = ways_back().position(|way_back| way_back.arrived_on == connection);
+        let on_any = ways_back().position(|way_back| connection.is_none() && !way_back.is_required);
+        let Some((Pending { since, window }, _)) =
+            on_same_connection.or(on_any).and_then(|index| copies.unanswered.remove(index))
+        else {
+            return Err(format!("did not answer message {id} on the connection that had carried it"));
         };
         copies.writing.push(Pending { since: now, window });
         // The write is due exactly when the copy arrived.
@@ -107,7 +134,9 @@ impl AnswerModel {
     /// Checks that no write should have started or been given up by now.
     pub fn check_overdue(&self, now: Duration) -> Result<(), String> {
         for (AnswerKey { id, .. }, copies) in &self.answers {
-            if self.answers_at_once && copies.unanswered.iter().any(|copy| now > copy.since + TIMER_SLACK) {
+            if self.answers_at_once
+                && copies.unanswered.iter().any(|(copy, _)| now > copy.since + TIMER_SLACK)
+            {
                 return Err(format!("never wrote the receipt for a copy of message {id}"));
             }
             if copies.writing.iter().any(|write| now > write.since + write.window + TIMER_SLACK) {

@@ -2,7 +2,7 @@
 //! device to the sub-model that predicts it.
 
 use super::admission::IntroductionAllowance;
-use super::answering::{AnswerModel, AnsweredCopies};
+use super::answering::{AnswerModel, AnsweredCopies, WayBack};
 use super::handling::HandlerModel;
 use super::sending::SenderModel;
 use super::{
@@ -10,7 +10,7 @@ use super::{
     UNBOUND_DROPPED,
 };
 use crate::receipts::Config;
-use crate::receipts::calls::{AnswerKey, Call, CopyTag, FailureCounts, WriteResult};
+use crate::receipts::calls::{AnswerKey, Call, Connections, CopyTag, FailureCounts, WriteResult};
 use crate::receipts::recent::RecentAttempts;
 use groundhog_core::units::NodeId;
 use groundhog_core::words::plain;
@@ -30,6 +30,11 @@ pub struct DeviceModel {
     /// The peer and message of the latest `Call::OpeningArrived`. The engine makes that call while it
     /// receives the notice's frame, so the model sees it before the `Call::Receive` that it belongs to.
     notice: Option<(Did, MessageId)>,
+    /// The audit records that are being written.
+    audits: usize,
+    /// The latest instant at which duplicates have arrived that ask for no answer, and their number. Each is in the
+    /// backlog until its task first runs.
+    idle_duplicates: (Duration, usize),
     pub expected_counters: FailureCounts,
     /// After the first difference, the model no longer describes the device.
     pub has_diverged: bool,
@@ -60,7 +65,10 @@ impl DeviceModel {
             Call::Receive { from, ref frame, verdict } => {
                 return self.receive(config, from, frame.as_ref(), verdict, now);
             }
-            Call::Write { to, ref frame } => self.write(config, to, frame.as_ref(), now)?,
+            Call::Busy { max_backlog } => self.check_full_backlog(max_backlog, now)?,
+            Call::Write { to, ref frame, connections } => {
+                self.write(config, to, frame.as_ref(), connections, now)?
+            }
             Call::WriteEnded { to, frame: Some(ref frame), began, result } => {
                 self.write_ended(to, frame, began, result, now)?
             }
@@ -75,14 +83,32 @@ impl DeviceModel {
             }
             Call::Audit { attempt, reason } => {
                 self.expected_counters.given_up += 1;
+                self.audits += 1;
                 return self.handlers.audit(attempt, reason);
             }
-            Call::AuditFailed => {
-                self.expected_counters.audits_lost += 1;
-                return Ok(Some(AUDIT_FAILED));
+            Call::AuditEnded { is_written } => {
+                self.audits -= 1;
+                self.expected_counters.audits_lost += u64::from(!is_written);
+                return Ok((!is_written).then_some(AUDIT_FAILED));
             }
         }
         Ok(None)
+    }
+
+    fn idle_duplicates_at(&self, now: Duration) -> usize {
+        let (arrived_at, count) = self.idle_duplicates;
+        if arrived_at == now { count } else { 0 }
+    }
+
+    /// A message is in the backlog until its answer, its handler and its audit have ended.
+    fn check_full_backlog(&self, max_backlog: usize, now: Duration) -> Result<(), String> {
+        let most = self.answers.len() + self.handlers.len() + self.audits + self.idle_duplicates_at(now);
+        if most < max_backlog {
+            return Err(format!(
+                "dropped a message as busy, with at most {most} of {max_backlog} in its backlog"
+            ));
+        }
+        Ok(())
     }
 
     /// Checks the start of a write. `frame` is `None` if the written bytes cannot be decoded.
@@ -91,15 +117,18 @@ impl DeviceModel {
         config: &Config,
         to: Did,
         frame: Option<&Frame>,
+        connections: Connections,
         now: Duration,
     ) -> Result<(), String> {
         match frame {
-            Some(Frame::Message { message, attempt }) => self.sends.write(config, to, message, *attempt, now),
+            Some(Frame::Message { message, attempt }) => {
+                self.sends.write(config, to, message, *attempt, connections, now)
+            }
             Some(&Frame::Receipt { id, attempt }) => {
-                self.answers.write(AnswerKey { to, id, attempt: Some(attempt) }, now)
+                self.answers.write(AnswerKey { to, id, attempt: Some(attempt) }, connections.chosen, now)
             }
             Some(&Frame::OpeningArrived { id }) => {
-                self.answers.write(AnswerKey { to, id, attempt: None }, now)
+                self.answers.write(AnswerKey { to, id, attempt: None }, connections.chosen, now)
             }
             None => Err("wrote a malformed frame".to_owned()),
         }
@@ -227,9 +256,13 @@ impl DeviceModel {
             let answer = AnswerKey { to: attempt.peer, id: message.id, attempt: answered_attempt };
             // A duplicate is answered too, but no handler waits for its answer.
             let copy_to_handle = is_new.then(|| CopyTag::read_from(message));
-            self.answers.expect_answer(answer, copy_to_handle, window, now);
+            let arrived_on =
+                if let Sender::ClaimedOn(_, connection) = from { Some(connection) } else { None };
+            let way_back = WayBack { arrived_on, is_required: message.kind == Kind::Reply };
+            self.answers.expect_answer(answer, copy_to_handle, way_back, window, now);
         }
         if !is_new {
+            self.idle_duplicates = (now, self.idle_duplicates_at(now) + usize::from(!wants_answer));
             return Ok(Received::Duplicate);
         }
         self.handlers.enqueue(config, attempt, message, now);

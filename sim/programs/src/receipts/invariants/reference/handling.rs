@@ -63,6 +63,10 @@ impl HandlerModel {
         job.latest_start.max(self.saturated_until)
     }
 
+    pub fn len(&self) -> usize {
+        self.queued.len() + self.running.len()
+    }
+
     /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
         // The handler is normally due when the write of its receipt ends. Assume the latest case for now: the

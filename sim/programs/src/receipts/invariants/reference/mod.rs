@@ -68,7 +68,7 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        // Scripted cases state their own expected result, so they need no model.
+        // These cases state their own expected result.
         if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {

@@ -10,12 +10,13 @@ use super::{
     CheckResult, Config, NO_RECEIPT, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK,
     WRITE_FAILED, timing_error,
 };
-use crate::receipts::calls::{OWN_CONNECTION, SendResult, WriteResult};
+use crate::receipts::calls::{Connections, SendResult, WriteResult};
 use groundhog_core::sorted::SortedMap;
 use groundhog_core::words::plain;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::{
-    Attempt, Dropped as DroppedFrame, Kind, Message, MessageId, NoPlace as WaitRefusal, Received, Sender,
+    Attempt, ConnectionId, Dropped as DroppedFrame, Kind, Message, MessageId, NoPlace as WaitRefusal,
+    Received, Sender,
 };
 use std::fmt;
 use std::time::Duration;
@@ -47,6 +48,8 @@ impl fmt::Display for SendStep {
 struct ReceiptWindow {
     attempt: u32,
     closes_at: Duration,
+    /// The connection that has carried the attempt, if the device names it.
+    connection: Option<ConnectionId>,
 }
 
 /// A send that has begun and not returned yet.
@@ -169,6 +172,7 @@ impl SenderModel {
         to: Did,
         message: &Message,
         attempt: u32,
+        Connections { chosen, current }: Connections,
         now: Duration,
     ) -> Result<(), String> {
         let id = message.id;
@@ -181,13 +185,19 @@ impl SenderModel {
         if *message != send.message {
             return Err(format!("changed the kind or payload of message {id} when writing it"));
         }
+        let needs_connection = message.kind == Kind::Reply && send.is_in_wait_table;
+        if chosen != current && (chosen.is_some() || needs_connection) {
+            return Err(format!(
+                "did not write attempt {attempt} of message {id} on the device's current connection"
+            ));
+        }
         let closes_at = now + config.timing.window(message.kind);
         if !send.is_in_wait_table {
             // A write that takes a whole window fails. `write_ended` replaces this step if it ends sooner.
             send.schedule(SendStep::Return(SendResult::NotSent), closes_at);
             return Ok(());
         }
-        send.window = Some(ReceiptWindow { attempt, closes_at });
+        send.window = Some(ReceiptWindow { attempt, closes_at, connection: chosen });
         // Schedule what must happen if no receipt arrives: the next attempt, or a timeout after the last one.
         match config.timing.retry_index_after(attempt) {
             Some(retry) => {
@@ -231,17 +241,19 @@ impl SenderModel {
     ) -> Result<Received, DroppedFrame> {
         let send = self.sends.get_mut(&(receipt.peer, receipt.message)).filter(|send| send.is_in_wait_table);
         let Some(send) = send else { return Err(DroppedFrame::NobodyWaits(receipt)) };
+        let is_way_back = |connection| {
+            send.message.kind == Kind::Reply
+                && send.window.is_some_and(|window| window.connection == connection)
+        };
         let is_credible = match from {
             Sender::Bound(_) => true,
-            Sender::ClaimedOn(_, connection) => {
-                send.message.kind == Kind::Reply && connection == OWN_CONNECTION
-            }
-            Sender::Claimed(_) => false,
+            Sender::ClaimedOn(_, connection) => is_way_back(Some(connection)),
+            Sender::Claimed(_) => is_way_back(None),
         };
         if !is_credible {
             return Err(DroppedFrame::NotBound);
         }
-        if let Some(ReceiptWindow { attempt, closes_at }) = send.window
+        if let Some(ReceiptWindow { attempt, closes_at, .. }) = send.window
             && attempt == receipt.number
             && now < closes_at
         {

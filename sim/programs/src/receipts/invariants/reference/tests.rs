@@ -8,12 +8,12 @@
 
 use super::device::DeviceModel;
 use crate::receipts::Config;
-use crate::receipts::calls::{Call, CopyTag, FailureCounts, SendResult, WriteResult};
+use crate::receipts::calls::{Call, Connections, CopyTag, FailureCounts, SendResult, WriteResult};
 use groundhog_core::units::NodeId;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{
-    Attempt, Dropped, GaveUp, Handled, Kind, Message, MessageId, NoPlace, Received, Sender,
+    Attempt, ConnectionId, Dropped, GaveUp, Handled, Kind, Message, MessageId, NoPlace, Received, Sender,
 };
 use std::time::Duration;
 
@@ -52,7 +52,11 @@ fn send(number: u8) -> Call {
 }
 
 fn write_attempt(message: Message, attempt: u32) -> Call {
-    Call::Write { to: PEER, frame: Some(Frame::Message { message, attempt }) }
+    Call::Write {
+        to: PEER,
+        frame: Some(Frame::Message { message, attempt }),
+        connections: Connections::default(),
+    }
 }
 
 fn receive(frame: Frame, verdict: Result<Received, Dropped>) -> Call {
@@ -65,7 +69,8 @@ fn arrive(number: u8, verdict: Result<Received, Dropped>) -> Call {
 }
 
 fn write_receipt(number: u8) -> Call {
-    Call::Write { to: PEER, frame: Some(Frame::Receipt { id: message(number).id, attempt: 1 }) }
+    let frame = Some(Frame::Receipt { id: message(number).id, attempt: 1 });
+    Call::Write { to: PEER, frame, connections: Connections::default() }
 }
 
 fn receipt_write_ended(number: u8, began_ms: u64, result: WriteResult) -> Call {
@@ -281,4 +286,46 @@ fn the_second_before_a_rerun_may_include_the_previous_run() {
         let result = model.check(&config, &start_handler(1), Duration::from_millis(rerun_ms));
         assert_eq!(result.is_ok(), is_allowed, "{rerun_ms}");
     }
+}
+
+fn reply() -> Message {
+    Message { kind: Kind::Reply, ..message(1) }
+}
+
+fn write_on(chosen: Option<u64>, current: u64, frame: Frame) -> Call {
+    let connections = Connections { chosen: chosen.map(ConnectionId), current: Some(ConnectionId(current)) };
+    Call::Write { to: PEER, frame: Some(frame), connections }
+}
+
+fn receive_on(connection: u64, frame: Frame, verdict: Result<Received, Dropped>) -> Call {
+    Call::Receive { from: Sender::ClaimedOn(PEER, ConnectionId(connection)), frame: Some(frame), verdict }
+}
+
+#[test]
+fn the_retry_of_a_reply_and_its_receipt_use_the_new_connection() {
+    let attempt = |attempt| Frame::Message { message: reply(), attempt };
+    let mut history =
+        vec![(0, Call::Send { to: PEER, message: reply() }), (0, write_on(Some(0), 0, attempt(1)))];
+    let retry = |chosen| (12_000, write_on(chosen, 7, attempt(2)));
+    assert_accepts_and_rejects(&history, retry(Some(7)), retry(Some(0)));
+    assert_accepts_and_rejects(&history, retry(Some(7)), retry(None));
+    history.push(retry(Some(7)));
+    let receipt = Frame::Receipt { id: reply().id, attempt: 2 };
+    let acknowledged_on =
+        |connection| (12_001, receive_on(connection, receipt.clone(), Ok(Received::Acknowledged)));
+    assert_accepts_and_rejects(&history, acknowledged_on(7), acknowledged_on(0));
+}
+
+#[test]
+fn a_reply_is_answered_on_the_connection_that_has_carried_it() {
+    let history = [(0, receive_on(3, Frame::Message { message: reply(), attempt: 1 }, RECORDED))];
+    let answer = |chosen| (0, write_on(chosen, 7, Frame::Receipt { id: reply().id, attempt: 1 }));
+    assert_accepts_and_rejects(&history, answer(Some(3)), answer(Some(7)));
+    assert_accepts_and_rejects(&history, answer(Some(3)), answer(None));
+}
+
+#[test]
+fn a_message_is_busy_only_while_others_can_fill_the_backlog() {
+    let busy = |max_backlog| (0, Call::Busy { max_backlog });
+    assert_accepts_and_rejects(&arrive_and_answer(1, 0), busy(1), busy(2));
 }

@@ -1,15 +1,21 @@
 //! Calls a guard, on either store.
 
+mod reasons;
+
+pub(super) use reasons::Reasons;
+
 use super::arguments::ARG;
 use super::call::{Input, Verb};
-use super::caller::{Caller, Repeatable};
+use super::caller::{Caller, Repeatable, locked};
 use super::engine::{Engine, NETWORK, Opener, Target, Unit};
+use super::machine::MachineOptions;
 use super::settings::{Setting, Settings};
 use crate::guard::keys::GUARD;
 use futures_util::future::BoxFuture;
 use groundhog_core::world::DATA_DIRECTORY;
 use groundhog_engine::guard::{
-    Connection, Guard, GuardConfig, JournalOptions, envelope::Envelope, limits::Limits, regime::Shown,
+    Connection, Guard, GuardConfig, IssueError, JournalOptions, Refused, envelope::Envelope, limits::Limits,
+    regime::Shown,
 };
 use groundhog_engine::{host::disk::DiskPath, units::Sequence};
 use std::num::NonZeroU64;
@@ -39,6 +45,7 @@ fn configure(settings: &mut Settings) -> Opener {
     options.spare_bytes = settings.key_as("spare_bytes", &GUARD.journal_spare_bytes);
     // This boot opens a journal, and imports any files. The first is 1.
     let journal_boot = settings.read(Setting { unit: Unit::UpTo(3), ..Setting::new("journal_boot", 2) });
+    let machine = MachineOptions::read(settings);
     let open = async move |caller: Caller| {
         let peer = &caller.peer;
         let defaults = GuardConfig::new(NETWORK, caller.account);
@@ -51,13 +58,14 @@ fn configure(settings: &mut Settings) -> Opener {
             ..defaults
         };
         let root = DiskPath::new(DATA_DIRECTORY);
+        let host = machine.host(&caller);
         let guard = if u64::from(peer.life().0) + 1 < journal_boot {
-            Guard::open(peer.host(), root, config).await
+            Guard::open(&host, root, config).await
         } else {
-            Guard::open_journal(peer.host(), root, config, options).await
+            Guard::open_journal(&host, root, config, options).await
         };
         let guard = guard.ok()?;
-        Some(Arc::new(OpenGuard { caller, guard }) as _)
+        Some(Arc::new(OpenGuard { caller, guard, limits }) as _)
     };
     Box::new(move |caller| Box::pin(async move { open(caller).await }))
 }
@@ -65,6 +73,7 @@ fn configure(settings: &mut Settings) -> Opener {
 struct OpenGuard {
     caller: Caller,
     guard: Guard,
+    limits: Limits,
 }
 
 impl OpenGuard {
@@ -79,7 +88,12 @@ impl OpenGuard {
         let shown = (!step.with.shows_nothing).then_some(regime);
         let connection =
             Connection { peer: self.caller.keys_of(account + step.with.relay).public().did(), shown };
-        self.guard.receive(&envelope, connection).await.map_err(|refused| refused.reason.id())?;
+        let ticket = locked(&self.caller.history).guard.submit(input, self.caller.peer.life());
+        if let Err(Refused { reason, .. }) = self.guard.receive(&envelope, connection).await {
+            let is_confirmed = locked(&self.caller.history).guard.confirm(ticket, input, &reason, self);
+            self.caller.justify(format_args!("message {}", input.id), reason.id(), is_confirmed);
+            return Err(reason.id());
+        }
         self.caller.acted(input, Repeatable::Never);
         Ok(())
     }
@@ -92,7 +106,15 @@ impl Target for OpenGuard {
                 Verb::Receive | Verb::Repeat => self.receive(&input).await?,
                 Verb::Send => {
                     let count = NonZeroU64::MIN.saturating_add(input.step.with.more_sequences);
-                    let issued = self.guard.issue(count).await.map_err(|error| error.id())?;
+                    let issued = self.guard.issue(count).await.map_err(|error| {
+                        let is_of_disk = matches!(error, IssueError::Unreadable | IssueError::NotDurable(_));
+                        self.caller.justify(
+                            "a sequence",
+                            error.id(),
+                            is_of_disk && self.caller.has_disk_failed(),
+                        );
+                        error.id()
+                    })?;
                     self.caller.issued(&input, [0; 2], issued.first.0, issued.last.0);
                 }
                 // A failed removal changes nothing.
