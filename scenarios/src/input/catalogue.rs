@@ -145,6 +145,8 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "full-budget" "A small plan for `groundhog sweep --errors`: a record grows into the bytes of retired ones.",
     "spent-disk" "A small plan for `groundhog sweep --errors`: a new stream needs the disk space of spent ones.",
     "idle-disk" "A small plan for `groundhog sweep --errors`: a guard's new peer needs the disk space of idle ones.",
+    "mixed-batch" "A small plan for `groundhog sweep --errors`: a batch that adds, replaces and removes records finds the disk full.",
+    "mixed-peers" "A small plan for `groundhog sweep --errors`: a guard's batch of new, known and idle peers finds the disk full.",
     "full-table" "A small plan for `groundhog sweep --errors`: three streams compete for a table's only place.",
     "unmarked-record" "A small plan for `groundhog sweep --errors`: two batches of another stream follow a new record.",
     "new-lease" "A small plan for `groundhog sweep --errors`: a sender writes its first lease.",

@@ -321,7 +321,7 @@ fn select_shard_work(arguments: &Arguments, targets: &[Target]) -> Result<ShardW
         swept_cases,
         self_test_bugs: shard.select(&self_test_bugs),
         isolated_protections: select(&isolation::PROTECTIONS),
-        swept_plans: select(&sweeps::PLANS),
+        swept_plans: select(&sweeps::PLANS.map(|plan| plan.name)),
         measured_protections: select(&real_costs::PROTECTIONS),
     })
 }

@@ -14,15 +14,31 @@ use groundhog_reports::{Exit, Failure};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::run::RunOptions;
-use groundhog_sim::units::NodeId;
+use groundhog_sim::units::{NodeId, SimTime};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The name of the phase in the report, in failures and in the backlog.
 pub const SWEEPS: &str = "error sweeps";
 
-/// The built-in plans that are swept. The others would take the phase beyond a minute.
-pub const PLANS: [&str; 2] = ["guard-files", "new-record"];
+/// One built-in plan, and how far it is swept.
+pub struct SweptPlan {
+    pub name: &'static str,
+    /// The number of crashes after the first.
+    depth: u8,
+    /// The time of the first fault.
+    within_ms: Range<u64>,
+}
+
+/// The others would make the phase too long. The last two fill the disk in a batch of several records, so that the
+/// sweep's error strikes that batch, its clean-up or its retry.
+pub const PLANS: [SweptPlan; 4] = [
+    SweptPlan { name: "guard-files", depth: 1, within_ms: 0..1_000 },
+    SweptPlan { name: "new-record", depth: 1, within_ms: 0..1_000 },
+    SweptPlan { name: "mixed-peers", depth: 0, within_ms: 700_006..700_100 },
+    SweptPlan { name: "mixed-batch", depth: 0, within_ms: 7_010..7_100 },
+];
 
 /// The node whose store these plans change.
 const RECEIVER: NodeId = NodeId(1);
@@ -31,9 +47,16 @@ pub const PHASE: NamedPhase = NamedPhase { name: SWEEPS, plural_noun: "plans", c
 
 fn check(name: &str, worker: &Worker<'_>, stop: &Arc<AtomicBool>) -> Result<Checked, Stopped> {
     let triage = worker.results.violations.triage(Phase::Sweeps);
-    let repeat = command(["sweep", name, "--errors", "1", "--node", &RECEIVER.0.to_string(), "--first"]);
+    let SweptPlan { depth, within_ms, .. } =
+        PLANS.into_iter().find(|plan| plan.name == name).expect("it is listed");
+    let scope = format!(
+        "--depth {depth} --from {}ms --until {}ms --node {}",
+        within_ms.start, within_ms.end, RECEIVER.0
+    );
+    let repeat = command(["sweep", name, "--errors", "1", "--first"].into_iter().chain(scope.split(' ')));
     let plan = read_plan(name).expect("a built-in plan is valid");
-    let settings = Settings { depth: 1, ..Settings::default() };
+    let within = SimTime::from_us(within_ms.start * 1_000)..SimTime::from_us(within_ms.end * 1_000);
+    let settings = Settings { depth, within, ..Settings::default() };
     // With an empty survey, a violation of the plan itself counts too.
     let survey = Survey::default();
     let run = |_, job: &ErrorJob| {

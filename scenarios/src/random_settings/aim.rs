@@ -7,7 +7,7 @@ use groundhog_core::plan::dice::Dice;
 const RECOVERY_PER_MILLE: u64 = 650;
 
 /// Long enough for a few batches.
-const MIN_LENGTH_US: u64 = 10_000;
+pub const MIN_LENGTH_US: u64 = 10_000;
 
 /// The messages of one `send`, or of one of its repetitions.
 #[derive(Clone, Copy)]

@@ -87,6 +87,8 @@ impl<'a> EntrySampler<'a> {
             // These are valid only for a crash that waits for a step, so they would make most crashes wait.
             "count" | "table" if self.kind.field("step").is_some() => Some(120),
             "lasts_us" | "count" | "to" => Some(850),
+            // The other faults of a disk affect few kinds of operation, which a random list would leave out.
+            "operations" if !self.kind.is_named("disk-error") => Some(0),
             // These select something that the traffic may not have.
             "operations" | "class" | "channel" | "step" | "phase" | "via" => Some(120),
             "read_only" | "one_way" => Some(400),

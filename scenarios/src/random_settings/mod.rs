@@ -4,39 +4,45 @@
 //! A seed determines the scenario, the settings and the plan.
 //!
 //! `sample` chooses the settings, or `mix` takes those of a second scenario. For half of the seeds, `script` writes a scenario with a random script instead.
-//! [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`], and [`RandomTally`] counts the verdicts.
+//! [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`], and [`RandomTally`] counts the verdicts. If a
+//! disk call has failed in a run that passes, `recovery` adds faults for further runs.
 
 mod aim;
 mod entry;
+mod input;
 mod mix;
 mod reach;
+mod recovery;
 mod sample;
 mod script;
 mod sizes;
 mod tally;
 
+pub use input::{allows_scripts, can_have_script};
 pub use reach::Reach;
 pub use tally::{RandomTally, Verdict, ViolatingRun};
 
 use crate::input::scenario_file::Setting;
-use crate::input::targets::{self, Source, Target};
+use crate::input::targets::Target;
 use crate::process::clock::Instant;
-use crate::process::registration::REGISTERED;
 use crate::runner::campaign::check::OlderBuild;
 use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
 use crate::runner::campaign::{pool, signals};
 use crate::runner::deliveries::Comparer;
 use crate::runner::explanation::explained;
 use crate::runner::recording::simulate_or_record;
-use crate::runner::simulate::{RunSettings, run_options};
+use crate::runner::simulate::{RunSettings, gather, run_options};
 use crate::runner::triage::{Judgement, Novelty};
 use groundhog_core::plan::dice::Dice;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Totals};
-use groundhog_sim::outcome::Cut;
-use groundhog_sim::plan::{Plan, Scenario};
+use groundhog_sim::outcome::{Cut, Outcome};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::run::{RunError, run_sabotaged};
-use script::RandomScript;
+use input::{MAX_POLLS, RandomInput, choose_second_scenario, choose_target};
+use recovery::{DiskCalls, MAX_ADDED_FAULTS, may_fail_calls};
+use std::collections::BTreeMap;
+use std::convert::identity;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -45,22 +51,6 @@ pub const PHASE: &str = "random settings";
 
 /// The subject of the failure if a run passes although a node has stopped serving.
 const MISSED_SABOTEUR: &str = "saboteur";
-
-/// The work limit of one run, in polls of its tasks. Random settings can make a run arbitrarily large, and
-/// the limit keeps one seed from using up the time of the others. Such a run ends as `Verdict::TooLong`.
-const MAX_POLLS: u64 = 300_000;
-
-/// The same for a random script, which has few messages. One that needs more mostly waits for timers.
-const MAX_SCRIPT_POLLS: u64 = 60_000;
-
-/// The share of random scripts whose recoveries are probed, which takes a second run.
-const PROBED_PER_MILLE: u64 = 100;
-
-/// The share of passing random scripts that are repeated with a saboteur.
-const SABOTAGED_PER_MILLE: u64 = 125;
-
-/// The share of the runs without a script that mix two scenarios.
-const MIXED_PER_MILLE: u64 = 500;
 
 /// Stops the rare run whose work is not in polls, such as days of millisecond timers outside any node.
 const MAX_REAL_TIME: Duration = Duration::from_secs(10);
@@ -131,21 +121,40 @@ impl RandomRuns<'_> {
         let plan = catch_unwind(AssertUnwindSafe(|| input.generate(base_target, second, self.bugs, seed)));
         // Saboteurs would take much of the time that is set aside for comparing scripts.
         let is_for_comparison = self.only_scripts && self.comparer.is_some();
+        // The repeat command of such a run names only one scenario, so it cannot mix two.
+        let is_mixed = second.is_some() && matches!(input, RandomInput::Settings(_));
+        let may_add_faults = allows_scripts() && !is_for_comparison && !is_mixed;
+        let mut has_added_faults = false;
         let mut verdict = match plan {
-            Ok(Ok(mut plan)) => match self.run_plan(&mut plan, &input, reach) {
-                Verdict::Passed if input.is_sabotaged(seed) && !is_for_comparison => {
-                    self.repeat_with_saboteur(&plan)
+            Ok(Ok(mut plan)) => {
+                // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
+                // protection's guarantee. Ceilings change no event, so they are removed and checked separately.
+                let ceilings = std::mem::take(&mut plan.deviations);
+                let mut calls = (may_add_faults && may_fail_calls(&plan)).then(DiskCalls::default);
+                let outcome = self.run_plan(&plan, &input, &mut calls);
+                match outcome
+                    .map_or_else(identity, |outcome| self.classify(&plan, &input, &outcome, &ceilings, reach))
+                {
+                    Verdict::Passed
+                        if let Some(failure) = self.strike_recoveries(&plan, &input, calls, reach) =>
+                    {
+                        has_added_faults = true;
+                        failure
+                    }
+                    Verdict::Passed if input.is_sabotaged(seed) && !is_for_comparison => {
+                        self.repeat_with_saboteur(&plan)
+                    }
+                    verdict => verdict,
                 }
-                verdict => verdict,
-            },
+            }
             // Each setting is legal alone, but together they do not form a valid scenario.
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
-        let repeat = self.repeat_command(base_target, seed, &input);
+        let repeat = self.repeat_command(base_target, seed, &input, has_added_faults);
         if let Some(failure) = verdict.failure_mut() {
             failure.repeat = Some(repeat.clone());
-            if let RandomInput::Script(file) = &input {
+            if !has_added_faults && let RandomInput::Script(file) = &input {
                 failure.details.push((Failure::SCENARIO_FILE, file.to_string()));
             }
         }
@@ -155,43 +164,93 @@ impl RandomRuns<'_> {
         }
     }
 
-    /// Runs `plan` within the work limits, and classifies the outcome.
-    fn run_plan(&self, plan: &mut Plan, input: &RandomInput, reach: &mut Reach) -> Verdict {
+    /// Repeats a run that has passed, each time with one more fault in the recovery from the one before. Returns the
+    /// verdict of a run that fails.
+    fn strike_recoveries(
+        &self,
+        original: &Plan,
+        input: &RandomInput,
+        calls: Option<DiskCalls>,
+        reach: &mut Reach,
+    ) -> Option<Verdict> {
+        let original_calls = calls?;
+        let dice = &mut Dice::new(original.seed, "faults in a recovery", 0);
+        for _ in 0..input.struck_recoveries() {
+            let mut plan = original.clone();
+            let mut failure = original_calls.pick_failure(dice)?;
+            let mut latest_calls = None;
+            for _ in 0..MAX_ADDED_FAULTS {
+                let calls = latest_calls.as_ref().unwrap_or(&original_calls);
+                let Some(struck) = calls.strike_after(failure, &mut plan, dice) else { break };
+                failure = struck;
+                reach.faults_in_recoveries += 1;
+                latest_calls = Some(DiskCalls::default());
+                match self.run_plan(&plan, input, &mut latest_calls) {
+                    Ok(_) => {}
+                    Err(Verdict::TooLong) => return None,
+                    Err(verdict) => return Some(verdict),
+                }
+            }
+        }
+        None
+    }
+
+    /// Runs `plan` within the work limits, and lists its disk calls if `calls` is set. An error is the verdict of a
+    /// run that has violated an invariant, or did not finish.
+    fn run_plan(
+        &self,
+        plan: &Plan,
+        input: &RandomInput,
+        calls: &mut Option<DiskCalls>,
+    ) -> Result<Outcome, Verdict> {
         let max_polls = input.max_polls();
-        // Exceeding a ceiling is normally a violation, but here it only shows that the settings go beyond the
-        // protection's guarantee. Ceilings change no event, so they are removed for the run and checked
-        // separately below.
-        let ceilings = std::mem::take(&mut plan.deviations);
         let run_settings = RunSettings { max_polls, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
-        let run = || simulate_or_record(plan, &run_settings);
+        let run = || {
+            let Some(empty) = calls.take() else { return simulate_or_record(plan, &run_settings) };
+            let (outcome, listed) =
+                gather(plan, &run_settings, empty, |calls, line| calls.follow(line.event))?;
+            *calls = Some(listed);
+            Ok((outcome, None))
+        };
         let (outcome, recording) =
             match self.monitor.run_until(deadline, &run_settings.stop, self.on_forced_exit, run) {
                 Ok(run) => run,
-                Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
-                Err(error) => return incomplete("groundhog itself", &error.to_string()),
+                Err(RunError::Plan(error)) => return Err(Verdict::Contradictory(error.to_string())),
+                Err(error) => return Err(incomplete("groundhog itself", &error.to_string())),
             };
-        let older_plan = self.older.is_some_and(|older| older.had_plan(plan)).then_some(&*plan);
+        let older_plan = self.older.is_some_and(|older| older.had_plan(plan)).then_some(plan);
         if let Some(judgement) = Judgement::against(self.older, older_plan, &outcome, max_polls) {
             if judgement.novelty == Novelty::Interrupted {
-                return Verdict::TooLong;
+                return Err(Verdict::TooLong);
             }
             // The caller adds the repeat command, which also reports the most severe violation.
             let run_settings = RunSettings { max_polls, ..RunSettings::stopped_by(&self.monitor.stop) };
             let failure = explained(judgement.failure(""), plan, &run_settings, recording.as_ref());
-            return Verdict::Violated(Box::new(ViolatingRun { failure, judgement, plan: plan.clone() }));
+            return Err(Verdict::Violated(Box::new(ViolatingRun { failure, judgement, plan: plan.clone() })));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
-                return incomplete("livelock", "tasks ran without advancing simulated time");
+                Err(incomplete("livelock", "tasks ran without advancing simulated time"))
             }
-            Some(_) => return Verdict::TooLong,
-            None => {}
+            Some(_) => Err(Verdict::TooLong),
+            None => Ok(outcome),
         }
-        *reach = Reach::of_finished_run(plan, &outcome, matches!(input, RandomInput::Script(_)));
+    }
+
+    /// Classifies a run that has finished without a violation, and compares it with the older build.
+    fn classify(
+        &self,
+        plan: &Plan,
+        input: &RandomInput,
+        outcome: &Outcome,
+        ceilings: &BTreeMap<String, u64>,
+        reach: &mut Reach,
+    ) -> Verdict {
+        *reach = Reach::of_finished_run(plan, outcome, matches!(input, RandomInput::Script(_)));
         if let Some(comparer) = self.comparer {
-            let run_settings = RunSettings { max_polls: 2 * max_polls, ..RunSettings::default() };
-            let compare = || comparer.offer(plan, &outcome, &run_settings);
+            let run_settings = RunSettings { max_polls: 2 * input.max_polls(), ..RunSettings::default() };
+            let compare = || comparer.offer(plan, outcome, &run_settings);
             self.monitor.run_until(self.deadline, &run_settings.stop, self.on_forced_exit, compare);
         }
         for (deviation, count) in &outcome.deviations {
@@ -201,7 +260,7 @@ impl RandomRuns<'_> {
         }
         // Violations and early ends were handled above, and the run is not repeated to check its determinism.
         // The only result left besides a pass is that no traffic was checked.
-        match Totals::of_run(plan, &outcome, false).exit() {
+        match Totals::of_run(plan, outcome, false).exit() {
             Exit::Passed => Verdict::Passed,
             _ => Verdict::NothingChecked,
         }
@@ -224,11 +283,20 @@ impl RandomRuns<'_> {
         }
     }
 
-    fn repeat_command(&self, base_target: &Target, seed: u64, input: &RandomInput) -> String {
+    fn repeat_command(
+        &self,
+        base_target: &Target,
+        seed: u64,
+        input: &RandomInput,
+        has_added_faults: bool,
+    ) -> String {
         let base = base_target.argument.as_str();
         let seed = &seed.to_string();
         let mut arguments = Vec::new();
         match input {
+            RandomInput::Settings(_) if has_added_faults => {
+                arguments.extend(["random-settings", base, "--from", seed, "--runs", "1"].map(str::to_owned));
+            }
             RandomInput::Settings(settings) => {
                 arguments.extend(["run", base, "--seed", seed].map(str::to_owned));
                 for Setting { key, value } in settings {
@@ -245,92 +313,6 @@ impl RandomRuns<'_> {
             arguments.extend(["--bug".to_owned(), bug.id().to_owned()]);
         }
         (self.command)(arguments)
-    }
-}
-
-/// Chooses a scenario with a probability proportional to its share of seeds.
-fn choose_target(targets: &[Target], seed: u64) -> &Target {
-    let shares = targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
-    Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>())
-}
-
-/// For some seeds, another scenario of the same protection.
-fn choose_second_scenario<'t>(targets: &'t [Target], first: &Target, seed: u64) -> Option<&'t Scenario> {
-    let mut dice = Dice::new(seed, "second scenario", 0);
-    let others =
-        targets.iter().filter(|other| other.argument != first.argument).filter_map(Target::as_scenario);
-    let candidates = Vec::from_iter(others.filter(|other| other.protection == first.protection()));
-    if dice.per_mille(MIXED_PER_MILLE) { dice.pick(&candidates).copied() } else { None }
-}
-
-/// Whether the protections of this command are the built-in ones. Others need not survive what a script can do,
-/// such as restoring a backup or exceeding a tolerance for clocks.
-pub fn allows_scripts() -> bool {
-    REGISTERED.get().is_none()
-}
-
-/// A random script needs traffic, for which the random calls have no entry.
-pub fn can_have_script(target: &Target) -> bool {
-    !target.protection().entry_kinds().is_empty()
-}
-
-/// What a seed makes of its scenario.
-enum RandomInput {
-    Settings(Vec<Setting>),
-    Script(RandomScript),
-}
-
-impl RandomInput {
-    /// An empty input of the kind that `seed` has.
-    fn new(base_target: &Target, seed: u64, only_scripts: bool) -> Self {
-        let is_chosen =
-            only_scripts || (allows_scripts() && Dice::new(seed, "has a script", 0).per_mille(500));
-        if is_chosen && can_have_script(base_target) {
-            Self::Script(RandomScript::default())
-        } else {
-            Self::Settings(Vec::new())
-        }
-    }
-
-    fn is_sabotaged(&self, seed: u64) -> bool {
-        matches!(self, Self::Script(_)) && Dice::new(seed, "is sabotaged", 0).per_mille(SABOTAGED_PER_MILLE)
-    }
-
-    const fn max_polls(&self) -> u64 {
-        match self {
-            Self::Settings(_) => MAX_POLLS,
-            Self::Script(_) => MAX_SCRIPT_POLLS,
-        }
-    }
-
-    /// Samples the input, and generates the plan. Fails if settings contradict each other.
-    fn generate(
-        &mut self,
-        base_target: &Target,
-        second: Option<&Scenario>,
-        bugs: &[Bug],
-        seed: u64,
-    ) -> Result<Plan, String> {
-        let Some(base) = base_target.as_scenario() else {
-            *self = Self::Settings(Vec::new());
-            return Ok(base_target.plan(seed, bugs));
-        };
-        let target = match self {
-            Self::Settings(settings) => {
-                match second {
-                    Some(second) => mix::mix(base, second, seed, settings),
-                    None => sample::sample(base, seed, settings),
-                }
-                // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-                targets::find(&base_target.argument, settings)?.remove(0)
-            }
-            Self::Script(file) => {
-                let source = Source::Scenario(Box::new(file.sample(base, bugs, seed)?));
-                let probes_recovery = Some(Dice::new(seed, "probes", 0).per_mille(PROBED_PER_MILLE));
-                Target { probes_recovery, ..Target::new(&base_target.argument, source) }
-            }
-        };
-        Ok(target.plan(seed, bugs))
     }
 }
 

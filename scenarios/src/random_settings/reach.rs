@@ -1,6 +1,6 @@
 //! Counts the faults of random scripts that struck, and the limits that random runs reached.
 
-use groundhog_core::words::count;
+use groundhog_core::words::{count, counted};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -16,6 +16,9 @@ pub struct Reach {
     faults: BTreeMap<String, Strikes>,
     /// The number of runs that reached each limit, by protection and metric.
     limits: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The runs that had one more fault, in the recovery from a failed disk call.
+    #[serde(default)]
+    pub(super) faults_in_recoveries: u64,
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -60,6 +63,7 @@ impl Reach {
     }
 
     pub fn merge(&mut self, other: Self) {
+        self.faults_in_recoveries += other.faults_in_recoveries;
         for (kind, strikes) in other.faults {
             self.add_strikes(kind, strikes);
         }
@@ -81,6 +85,10 @@ impl Reach {
                 "faults struck",
                 format!("{} of {} in scripts, {percent} %", count(struck), count(entries)),
             ));
+        }
+        if self.faults_in_recoveries > 0 {
+            let runs = counted(self.faults_in_recoveries, "further run");
+            details.push(("recoveries", format!("struck in {runs}, after a failed disk call")));
         }
         let mut lines = Vec::new();
         for (protection, limits) in &self.limits {

@@ -3,7 +3,7 @@
 //! Only the protection and its configuration come from an existing scenario. Each part is added to the file, and
 //! taken out again if the reader of scenario files rejects the result. So no rule of a valid script is repeated here.
 
-use super::aim::{Aim, Flow, Work};
+use super::aim::{Aim, Flow, MIN_LENGTH_US, Work};
 use super::entry::{EntrySampler, NODES, PEER, SECOND_PEER, VICTIM};
 use super::sample::{change_keys, has_store, setting, tight_disk};
 use super::sizes::{self, around};
@@ -198,7 +198,8 @@ impl RandomScript {
                 } else {
                     VICTIM.to_string()
                 };
-                let at_us = START_US + dice.below(main.length_us() / 2 + 1);
+                // Later, a crash that is aimed at the main flow could take its receiver down.
+                let at_us = START_US + dice.below(MIN_LENGTH_US);
                 self.entries
                     .push(format!("do = '{kind}', at_us = {at_us}, node = {nodes}, {field} = {filling}"));
             }

@@ -4,6 +4,7 @@
 //! passing and failing.
 
 use super::Reach;
+use crate::runner::failures::ShrinkResult;
 use crate::runner::triage::Judgement;
 use groundhog_core::words::{count, counted};
 use groundhog_reports::failure::labelled_details;
@@ -137,6 +138,16 @@ impl RandomTally {
 
     fn set_failure(&mut self, seed: u64, failure: Failure) {
         self.failed.entry(failure.what.clone()).or_default().insert(seed, failure);
+    }
+
+    /// Replaces the description of a seed's whole run with that of its minimal case, if it has one.
+    pub fn add_minimal_case(&mut self, invariant: &str, seed: u64, minimal: &ShrinkResult) {
+        let mut failure = self.failed[invariant][&seed].clone();
+        if let ShrinkResult::Case { path: Some(_), .. } = minimal {
+            let found = failure.repeat.take().expect("a failing run has a repeat command");
+            failure = Failure::new(failure.exit, invariant, failure.saw).detail("first found", found);
+        }
+        self.set_failure(seed, minimal.add_to(failure, /* is_new */ true));
     }
 
     /// The seed and the failure of each run that violated an invariant.

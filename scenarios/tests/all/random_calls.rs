@@ -152,3 +152,46 @@ fn a_slower_restart_than_in_the_older_build_is_a_finding() {
     let line = format!("compare plan.json --with {}", older.display());
     folder.assert_prints(&line, exit::METRIC_MISSED, "has a time until ready of");
 }
+
+#[test]
+fn a_refusal_needs_a_reason_in_the_history() {
+    let receive = |sequence| json!({"do": "receive", "with": {"sequence": sequence, "shows_nothing": 1}});
+    let folder = folder_with(&[json!({"do": "open-guard", "with": {}}), receive(1), receive(2)]);
+    folder.run("run plan.json", exit::SUCCESS);
+    let with_bug = "run plan.json --bug restart-gap --no-shrink";
+    folder.assert_prints(with_bug, exit::FAILED, "as floor, which its history does not confirm");
+}
+
+/// The files that declare the traits which an embedder implements, and the names of those.
+const TRAITS: [(&str, &str); 4] = [
+    ("host/mod.rs", "Machine"),
+    ("streams/node/transport.rs", "Transport"),
+    ("streams/node/application.rs", "Application"),
+    ("receipts/device.rs", "Device"),
+];
+
+/// The documented methods of a trait that return something, in kebab case.
+fn answering_methods(file: &str, name: &str) -> Vec<String> {
+    let source =
+        std::fs::read_to_string(format!("{}/../engine/src/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let body = source.split_once(&format!("pub trait {name}")).unwrap().1.split_once("\n}\n").unwrap().0;
+    let items = Vec::from_iter(body.split("\n    fn "));
+    let is_answering = |[before, method]: &&[&str; 2]| {
+        !before.ends_with("#[doc(hidden)]") && method.split(['{', ';']).next().unwrap().contains("->")
+    };
+    let name_of = |[_, method]: &[&str; 2]| method.split(['(', '<']).next().unwrap().replace('_', "-");
+    items.array_windows().filter(is_answering).map(name_of).collect()
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_method_of_an_embedder_gives_several_answers() {
+    let summary = Folder::with("empty", "").json("run random-calls --seeds 200 --json");
+    let reached = summary["scenarios"][0]["coverage"].as_object().unwrap();
+    let methods = Vec::from_iter(TRAITS.into_iter().flat_map(|(file, name)| answering_methods(file, name)));
+    assert!(methods.len() >= 20, "{methods:?}");
+    for method in methods {
+        let answers = reached.keys().filter(|point| point.starts_with(&format!("answer/{method}/")));
+        assert!(answers.count() >= 2, "{method} has given fewer than two answers: {reached:?}");
+    }
+}

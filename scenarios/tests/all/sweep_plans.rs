@@ -75,6 +75,17 @@ fn the_plans_for_errors_reach_their_states() {
 }
 
 #[test]
+fn the_mixed_plans_fill_the_disk_in_a_batch_of_six_records() {
+    for plan in ["mixed-batch", "mixed-peers"] {
+        assert_passes(&["run", plan, "--require", "undelivered==0"]);
+        let timeline =
+            stdout(&groundhog_in(temporary_folder().path(), &["replay", plan, "--node", "1", "--all"]));
+        let batch = timeline.split_once(": 6 records").unwrap().1.split_once("batch-durable").unwrap().0;
+        assert!(batch.contains("no-space"), "{timeline}");
+    }
+}
+
+#[test]
 fn a_sweep_with_errors_states_its_scope_and_finds_a_retried_flush() {
     let folder = temporary_folder();
     let sweep = ["sweep", "new-record", "--errors", "1", "--depth", "0", "--node", "1", "--from", "0.3"];

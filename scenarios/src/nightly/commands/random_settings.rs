@@ -8,21 +8,31 @@ use crate::process::clock::Instant;
 use crate::process::invocation::command;
 use crate::process::print::progress::Progress;
 use crate::process::print::text;
-use crate::random_settings::{PHASE, RandomRuns, RandomTally, allows_scripts, can_have_script};
-use crate::results::exit::print_with_statistics;
-use crate::runner::campaign::monitor::{Limits, Monitor};
+use crate::random_settings::{PHASE, RandomRuns, RandomTally, Verdict, allows_scripts, can_have_script};
+use crate::results::exit::{folder_timestamp, print_with_statistics};
+use crate::runner::campaign::monitor::{Limits, Monitor, OnForcedExit};
+use crate::runner::campaign::signals;
+use crate::runner::failures::ShrinkResult;
 use crate::runner::options::{Jobs, check_seed_range};
+use crate::runner::shrinking::{Budget, shrink};
+use crate::runner::triage::Phase;
 use clap::Args;
 use groundhog_core::words::counted;
 use groundhog_engine::bugs::Bug;
-use groundhog_reports::{Exit, Failure, exit};
+use groundhog_reports::folder::{PLAN, atomic_write::write_files};
+use groundhog_reports::format::file_stem;
+use groundhog_reports::{Exit, Failure, RunFolder, exit};
+use groundhog_sim::plan::Plan;
 use groundhog_sim::protections;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Mutex;
 
 /// The default memory limit, and no time limit.
 const LIMITS: Limits = Limits { memory_bytes: None, ..Limits::NONE };
 
 #[derive(Args)]
+#[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// Scenarios, scenario files, or protections (for all of their scenarios).
     #[arg(value_name = "SCENARIO", default_value = "all")]
@@ -39,6 +49,9 @@ pub struct Arguments {
     /// Enable an injected bug.
     #[arg(long, value_name = "ID", value_parser = parse_bug)]
     bug: Vec<Bug>,
+    /// Do not shrink failures, and save no file.
+    #[arg(long)]
+    no_shrink: bool,
     /// Print the result, the repeat command and any random script of every run.
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -76,6 +89,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         on_forced_exit: &finish,
         command,
     };
+    let mut first_violations = BTreeMap::new();
     let progress = Progress::new(Some(arguments.runs), "runs");
     let seeds = (0..arguments.runs).map(|index| arguments.from + index);
     monitor.enforce_limits(&finish, || {
@@ -84,13 +98,42 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
                 let repeat = repeat.replace('\n', "\n    ");
                 progress.suspend(|| text::out(&format!("{verdict}\n  {repeat}\n")));
             }
+            if let Verdict::Violated(run) = &verdict {
+                first_violations
+                    .entry(run.judgement.worst().invariant)
+                    .or_insert_with(|| (seed, run.plan.clone()));
+            }
             lock_tally().record(seed, verdict);
             lock_tally().reach.merge(reach);
             progress.step(|| lock_tally().failed_runs());
         });
     });
     progress.finish();
+    for (invariant, (seed, plan)) in first_violations {
+        if arguments.no_shrink || monitor.is_stopped() || signals::is_interrupted() {
+            break;
+        }
+        let minimal = save_minimal_case(&plan, invariant, &arguments.jobs.budget(), &finish);
+        lock_tally().add_minimal_case(invariant, seed, &minimal);
+    }
     Ok(finish())
+}
+
+/// Saves the plan in a folder of its own, and a minimal case beside it.
+fn save_minimal_case(
+    plan: &Plan,
+    invariant: &str,
+    budget: &Budget,
+    on_forced_exit: OnForcedExit<'_>,
+) -> ShrinkResult {
+    let name =
+        format!("{}{}-{}", Phase::RandomSettings.folder_prefix(), file_stem(&plan.scenario), plan.seed);
+    let saved = RunFolder::begin(&Path::new("out").join(name), &folder_timestamp(), None)
+        .and_then(|folder| write_files(folder.path(), &[(PLAN.to_owned(), plan.to_json())]).map(|_| folder));
+    match saved {
+        Ok(folder) => ShrinkResult::of(shrink(plan, invariant, None, budget, on_forced_exit), folder.path()),
+        Err(error) => ShrinkResult::No(error.to_string()),
+    }
 }
 
 /// Resolves the named scenarios and protections. Rejects fixed plans, and injected bugs that no scenario can
