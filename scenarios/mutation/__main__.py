@@ -21,7 +21,7 @@ from mutants import GROUPS, Mutant, find_mutants
 from regressions import Regression, read_regressions
 from scores import REGRESSIONS, print_scores, read_floors
 from search import Search, Verdict
-from trials import Trial, corpus_trials, nightly_trials, scenario_trials, sweep_trials
+from trials import Trial, corpus_trials, exploring_trials, nightly_trials, scenario_trials, sweep_trials
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -157,13 +157,15 @@ def measure_mutants(
 
 def measure_regressions(regressions: list[Regression], options: argparse.Namespace) -> Counter[str]:
     """Runs the regressions against the nightly phases of every protection, and counts the verdicts."""
-    trials = []
+    trials = exploring_trials(ROOT, WORK)
     for protection in sorted({name for group in GROUPS.values() for name in group.protections}):
         trials += nightly_trials(ROOT, WORK, protection, options.seeds)
     search = Search(BINARY, select_trials(trials, options.scenario, "the catalogue"), WORK)
-    print(f"running {len(search.trials)} trials without any edit", file=sys.stderr)
+    # Most edits never get to the later stages.
+    first_stage = [trial for trial in search.trials if trial.stage == 0]
+    print(f"running {len(first_stage)} trials without any edit", file=sys.stderr)
     with ThreadPoolExecutor(options.jobs) as pool:
-        list(pool.map(search.survey, search.trials))
+        list(pool.map(search.survey, first_stage))
     return judge_all(regressions, search.judge, options.jobs)
 
 

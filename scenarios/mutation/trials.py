@@ -1,7 +1,7 @@
 """Defines the trials, and runs one with a mutant enabled.
 
 A trial is one groundhog command that may detect (kill) a mutant: a range of seeds of a scenario, a baseline
-check, a sweep, or the regression corpus or the real costs of a protection.
+check, a sweep, random settings, or the regression corpus or the real costs of a protection.
 """
 
 import json
@@ -40,6 +40,16 @@ SWEEPS = {
     "spent-disk": 7,
     "idle-disk": 700,
 }
+# The sweeps of a nightly run, each with the options that limit it.
+NIGHTLY_SWEEPS = {
+    "guard-files": ("--depth=1",),
+    "new-record": ("--depth=1",),
+    "mixed-peers": ("--depth=0", "--from=700.006", "--until=700.1"),
+    "mixed-batch": ("--depth=0", "--from=7.01", "--until=7.1"),
+}
+# The runs in one trial of random calls or random settings, and the number of such trials of each.
+RANDOM_RUNS = 100
+RANDOM_TRIALS = 8
 # The line that `switch.rs` prints for each mutant that a run reaches.
 REACHED = re.compile(r"reached-mutant (\w+)\n")
 
@@ -138,6 +148,22 @@ def nightly_trials(root: Path, work: Path, protection: str, seeds: int) -> list[
             run = (*run_arguments(file, FIRST_FRESH_SEED, end_seed), "--swarm", "--set=require=[]")
             name = f"{file.stem} {FIRST_FRESH_SEED}..{end_seed} --swarm"
             trials.append(Trial(name, stage=0, arguments=run, inputs=(file,)))
+    return trials
+
+
+def exploring_trials(root: Path, work: Path) -> list[Trial]:
+    """The random calls, random settings and error sweeps of `nightly`, for edits that survive its other phases."""
+    trials = [replace(trial, name="corpus calls", stage=0) for trial in corpus_trials(root, work, "calls")]
+    calls = root / "scenarios/catalogue/random-calls.toml"
+    for index in range(RANDOM_TRIALS):
+        first_seed = FIRST_FRESH_SEED + index * RANDOM_RUNS
+        run = run_arguments(calls, first_seed, first_seed + RANDOM_RUNS)
+        trials.append(Trial(f"random-calls {first_seed}", 1 + index, run, inputs=(calls,)))
+        settings = ("random-settings", f"--from={first_seed}", f"--runs={RANDOM_RUNS}", "--no-shrink")
+        trials.append(Trial(f"random-settings {first_seed}", 1 + index, settings, inputs=()))
+    for name, limits in NIGHTLY_SWEEPS.items():
+        sweep = ("sweep", name, "--errors=1", "--node=1", "--first", "--no-shrink", *limits)
+        trials.append(Trial(f"sweep {name}", SWEEP_STAGE, sweep, inputs=()))
     return trials
 
 

@@ -60,8 +60,7 @@ impl Timeline {
         // Large nodes take about half of the time.
         let large_unit = dice.weighted(&[(None, 92), (Some(Unit::Bytes), 6), (Some(Unit::Count), 2)]);
         let has_theme = faulty_node.is_some() && large_unit.is_none() && dice.per_mille(THEME_PER_MILLE);
-        let themes = themes::of(engine.opening);
-        let theme = (has_theme && !themes.is_empty()).then(|| dice.weighted(themes));
+        let theme = has_theme.then(|| dice.weighted(themes::of(engine.opening)));
         let mut generator = Generator {
             engine,
             theme,

@@ -28,7 +28,7 @@ use std::sync::{Arc, Mutex};
 
 /// The weights follow the number of things that can interact in each engine.
 const ENGINES: [(&Engine, u32); 4] =
-    [(&streams::ENGINE, 12), (&guard::ENGINE, 3), (&registry::CALLS, 1), (&receipts::CALLS, 4)];
+    [(&streams::ENGINE, 12), (&guard::ENGINE, 3), (&registry::CALLS, 2), (&receipts::CALLS, 4)];
 
 /// A call that makes no progress for this long never ends.
 const PATIENCE_US: u64 = 3_600_000_000;

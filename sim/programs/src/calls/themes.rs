@@ -86,6 +86,12 @@ const FULL_PEER_TABLE: Theme = Theme {
     magnitudes: &[(Unit::Count, 3)],
 };
 
+const FULL_REGISTRY: Theme = Theme {
+    options: &[ARG.ahead_ms.name, ARG.fails.name, "pause", "rewind", "clock step"],
+    settings: &[("max_entries", 1..=4)],
+    magnitudes: &[(Unit::Count, 1), (Unit::Ms, 4_000)],
+};
+
 const RECONNECTS: Theme = Theme {
     options: &[
         ARG.reply.name,
@@ -123,7 +129,8 @@ pub fn of(opening: Verb) -> &'static [(&'static Theme, u32)] {
             (&MAIL_OUT_OF_ORDER, 1),
         ],
         Verb::OpenGuard => &[(&UNUSUAL_MACHINE, 1), (&FULL_PEER_TABLE, 1)],
+        Verb::OpenRegistry => &[(&FULL_REGISTRY, 1)],
         Verb::OpenReceipts => &[(&RECONNECTS, 6), (&INTRODUCTIONS, 2), (&FAILING_DEVICE, 2), (&SHUTDOWNS, 1)],
-        _ => &[],
+        _ => unreachable!("only these verbs open an engine"),
     }
 }

@@ -121,6 +121,18 @@ impl Contents {
         spent.map(|(_, record)| &self.receivers[record])
     }
 
+    /// The spent streams whose records no pending write changes, earliest first.
+    pub fn settled_spent_streams(&self) -> impl Iterator<Item = (RecordName, &Receiver)> {
+        let is_pending = |record: &RecordName| {
+            self.journal
+                .iter()
+                .any(|(_, write)| matches!(write, Write::Receiver(written, _) if written == record))
+        };
+        let spent =
+            self.by_expiry.iter().take_while(|(spent, _)| *spent < self.wall).map(|(_, record)| *record);
+        spent.filter(move |record| !is_pending(record)).map(|record| (record, &self.receivers[&record]))
+    }
+
     /// Returns the write that reverses this one.
     fn apply(&mut self, write: Write) -> Write {
         match write {

@@ -16,6 +16,7 @@ use super::prelude::*;
 use contents::Contents;
 use groundhog_core::accounts::account;
 use groundhog_core::words::counted;
+use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::units::MonotonicNs;
 use model::{Call, Forgotten, Model, Retention};
 
@@ -122,7 +123,7 @@ impl Tables {
 
 impl Monitor for Tables {
     reads!(
-        World { Booted }
+        World { Booted DiskAnswered }
         Seen { Arrived Mail }
         Engine { Unrestorable Transition LinkLocal Retired LimitMet Quota Custody TableUse }
         Commit { Opened BatchClosed BatchDurable BatchFailed Released CallerGone }
@@ -133,6 +134,11 @@ impl Monitor for Tables {
             Event::World(World::Booted { node, .. }) => {
                 let booted = now.view.monotonic_clock(*node, now.at).unwrap_or_default();
                 *self.nodes.at(*node) = NodeState { booted, ..NodeState::default() };
+            }
+            Event::World(World::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), .. }) => {
+                if let Some(model) = &mut self.nodes.at(*node).model {
+                    model.has_lacked_space = true;
+                }
             }
             Event::Seen(Observed::Arrived { node, wall, transaction, introducer, .. }) => {
                 self.note_call(*node, Some(Call::new(transaction, *wall, Some(*introducer))));

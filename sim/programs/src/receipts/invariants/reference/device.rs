@@ -87,7 +87,7 @@ impl DeviceModel {
                 return self.handlers.audit(attempt, reason);
             }
             Call::AuditEnded { is_written } => {
-                self.audits -= 1;
+                self.audits = self.audits.saturating_sub(1);
                 self.expected_counters.audits_lost += u64::from(!is_written);
                 return Ok((!is_written).then_some(AUDIT_FAILED));
             }

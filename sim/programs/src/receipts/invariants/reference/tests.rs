@@ -222,9 +222,12 @@ fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
     let passes = |call, counters| {
         model_after(&[(0, call)]).check_progress(&config(), counters, Duration::from_secs(6)).is_ok()
     };
-    assert!(passes(Call::AuditFailed, FailureCounts { audits_lost: 1, ..FailureCounts::default() }));
+    assert!(passes(
+        Call::AuditEnded { is_written: false },
+        FailureCounts { audits_lost: 1, ..FailureCounts::default() }
+    ));
     // These leave an uncounted failure, a send that was never written, and a message without a receipt.
-    for call in [Call::AuditFailed, send(1), arrive(1, RECORDED)] {
+    for call in [Call::AuditEnded { is_written: false }, send(1), arrive(1, RECORDED)] {
         assert!(!passes(call, FailureCounts::default()));
     }
 }

@@ -3,6 +3,7 @@
 use super::Call;
 use crate::invariants::prelude::*;
 use crate::invariants::tables::contents::{Contents, Receiver};
+use groundhog_core::invariants::RecordImage;
 use groundhog_core::ledger::effects::Watermarks;
 use groundhog_engine::store::watermark::Watermark;
 
@@ -48,5 +49,27 @@ impl Forgotten {
             let sender = record_name_of(Table::Sender, &stream);
             !contents.senders.contains_key(&sender) || self.old_sequences.get(&sender) >= Some(&sequence.0)
         }
+    }
+}
+
+/// A full disk deletes the records of all spent streams outside any batch, so the durable watermark must cover those
+/// that are gone. The earliest one that it does not cover stands for the others.
+pub(super) fn check_deleted_records(contents: &Contents, node: NodeId, now: &Now<'_>) -> Result<(), String> {
+    let Some(stored) = now.view.watermarks(node) else { return Ok(()) };
+    let is_covered = |receiver: &Receiver| {
+        let spent = receiver.spent.plus_ms(1);
+        stored.has_flushed(Watermark { issued: receiver.issued.plus_ms(1), spent, ..Watermark::default() })
+            || stored.has_flushed(Watermark { own_spent: spent, ..Watermark::default() })
+    };
+    let uncovered = contents.settled_spent_streams().find(|(_, receiver)| !is_covered(receiver));
+    match uncovered {
+        Some((record, _))
+            if now.view.visible_image(node, record) == RecordImage::Absent
+                // An operator can remove a file too.
+                && !now.view.effects(node, Life(0)).iter().any(|effect| effect.cause.is_unavoidable()) =>
+        {
+            Err(format!("deleted {} before its watermark was durable", now.record_title(node, record)))
+        }
+        _ => Ok(()),
     }
 }

@@ -78,6 +78,8 @@ pub struct Model {
     retention: Retention,
     /// The watermark when the latest batch closed.
     batch_watermark: Watermark,
+    /// Whether the disk has been full since the latest batch ended.
+    pub has_lacked_space: bool,
     bad_records: SortedSet<RecordName>,
     dependencies: Dependencies,
     /// The number of the current transition, or of the next if none is running.
@@ -178,6 +180,7 @@ impl Model {
                 if now.view.watermarks(node).is_some_and(|stored| !stored.has_flushed(self.batch_watermark)) {
                     return Err("finished a batch before its watermark was durable".to_owned());
                 }
+                self.check_deletions(node, now)?;
             }
             CommitEvent::BatchFailed { undone, .. } => {
                 // The engine undoes the failed batch and the batch that is gathering behind it. Together
@@ -186,6 +189,7 @@ impl Model {
                 self.contents.roll_back_from(first_undone);
                 (first_undone..self.transition).for_each(|transition| self.dependencies.forget(transition));
                 self.newest_records = [None; 2];
+                self.check_deletions(node, now)?;
             }
             // The caller has stopped waiting, so there is no release to check.
             CommitEvent::CallerGone { transition } => self.dependencies.forget(transition.0),
@@ -195,6 +199,13 @@ impl Model {
             _ => {}
         }
         Ok(())
+    }
+
+    fn check_deletions(&mut self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
+        if !std::mem::take(&mut self.has_lacked_space) {
+            return Ok(());
+        }
+        forgotten::check_deleted_records(&self.contents, node, now)
     }
 
     fn current_call(&mut self) -> Result<&mut Call, &'static str> {
