@@ -10,12 +10,15 @@ import argparse
 import json
 import subprocess
 import tempfile
+import tomllib
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 CATALOGUE = Path(__file__).resolve().parent.parent / "catalogue"
+# A scenario with a smaller share of a nightly run's seeds is too slow.
+MIN_SEEDS_PER_THOUSAND = 200
 # The parts of a plan that hold the speeds of its machines.
 MACHINES = ("profile", "groundhog_disk_model", "groundhog_processor", "groundhog_machines")
 
@@ -60,15 +63,19 @@ def measure(binary: Path, scenario: str, seed: int) -> tuple[Counter[str], Count
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path)
-    parser.add_argument("--seeds", type=int, default=8, help="seeds of each scenario")
+    parser.add_argument("--seeds", type=int, default=20, help="seeds of each scenario")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     options = parser.parse_args()
     binary = options.binary.resolve()
     files = sorted(CATALOGUE.glob("*.toml"))
-    quick = [file.stem for file in files if "seeds_per_thousand" not in file.read_text()]
+    shares = {file.stem: tomllib.loads(file.read_text()).get("seeds_per_thousand", 1000) for file in files}
+    quick = [scenario for scenario, share in shares.items() if share >= MIN_SEEDS_PER_THOUSAND]
     runs = [(scenario, options.first + index) for scenario in quick for index in range(options.seeds)]
     with ThreadPoolExecutor(2) as pool:
         results = list(pool.map(lambda run: measure(binary, *run), runs))
+    for (scenario, seed), (planned, instant) in zip(runs, results, strict=True):
+        for excuse in planned.keys() - instant.keys():
+            print(f"{scenario} {seed}: {excuse} disappears, from {planned[excuse]}")
     print("| Excuse | Runs | As planned | Without time |\n|---|---|---|---|")
     for excuse in sorted({excuse for planned, _ in results for excuse in planned}):
         pairs = [(planned[excuse], instant[excuse]) for planned, instant in results if planned[excuse]]

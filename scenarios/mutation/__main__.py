@@ -47,7 +47,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--harmless", action="store_true", help="run the harmless edits instead, and fail if one is reported")
     seeds_help = f"seeds per scenario [default: {MUTANT_SEEDS}, or {REGRESSION_SEEDS} with --regressions]"
     add("--seeds", type=positive_integer, help=seeds_help)
-    add("--scenario", action="append", help="run only this scenario, `corpus`, `real-costs` or `sweep`; repeatable")
+    scenario_help = "run only this scenario, `corpus`, `real-costs`, `random-settings` or `sweep`; repeatable"
+    add("--scenario", action="append", help=scenario_help)
     add("--jobs", type=positive_integer, default=os.cpu_count(), help="number of parallel runs")
     add("--excluded", action="store_true", help="fail if an excluded mutant has an effect")
     add("--list", action="store_true", help="list the edits and check that they still apply")
