@@ -93,7 +93,7 @@ fn a_minimal_case_names_only_the_arguments_that_matter() {
 #[test]
 fn missed_faults_suggest_no_key_that_the_scenario_rejects() {
     let folder = Folder::with("empty", "");
-    folder.assert_prints("run random-calls --seed 5 -v", exit::SUCCESS, "met no trigger or disk operation)");
+    folder.assert_prints("run random-calls --seed 31 -v", exit::SUCCESS, "met no trigger or disk operation)");
 }
 
 #[test]

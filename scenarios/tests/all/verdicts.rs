@@ -18,7 +18,7 @@ fn run_expecting(folder: &Path, line: &str, exit_code: i32) -> Output {
 #[test]
 fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
     let folder = tempdir().expect("a folder");
-    let line = "random-settings same-id-everywhere --runs 4 --json";
+    let line = "random-settings same-id-everywhere --runs 4 --no-shrink --json";
     assert_eq!(stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["runs"], 4);
     let tally =
         stdout_json(&run_expecting(folder.path(), &format!("{line} --bug no-registry"), exit::FAILED));
