@@ -172,6 +172,9 @@ impl Failure {
     /// The label of the detail that has a command for each seed that a signal has stopped.
     pub const RUNNING: &'static str = "was running";
 
+    /// The label of the detail that has the command of the run from which a minimal case was shrunk.
+    pub const ORIGINAL_RUN: &'static str = "original run";
+
     /// The label of the detail that has the option with which a nightly run accepts the failure.
     pub const IF_INTENDED: &'static str = "if intended";
 
@@ -238,7 +241,9 @@ pub fn labelled_details<'d>(
 ) -> String {
     let render = |(label, value): &(&str, String)| match *label {
         Failure::STDERR => verbatim(label, "| ", value),
-        Failure::SCENARIO_FILE | Failure::RUNNING | Failure::IF_INTENDED => verbatim(label, "", value),
+        Failure::SCENARIO_FILE | Failure::ORIGINAL_RUN | Failure::RUNNING | Failure::IF_INTENDED => {
+            verbatim(label, "", value)
+        }
         _ => labelled_list(label, value, LABEL_WIDTH, width),
     };
     details.into_iter().map(render).collect()

@@ -21,7 +21,14 @@ from mutants import GROUPS, Mutant, find_mutants
 from regressions import Regression, read_regressions
 from scores import REGRESSIONS, print_scores, read_floors
 from search import Search, Verdict
-from trials import Trial, corpus_trials, exploring_trials, nightly_trials, scenario_trials, sweep_trials
+from trials import (
+    Trial,
+    corpus_trials,
+    exploring_trials,
+    nightly_trials,
+    scenario_trials,
+    sweep_trials,
+)
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent

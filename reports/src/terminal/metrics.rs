@@ -9,6 +9,7 @@ use crate::overview;
 use crate::sections::adjusted::adjustment_lines;
 use crate::sections::{Section, cases, sections};
 use crate::totals::{CUSTODY_STALLS, Totals};
+use groundhog_core::ledger::loss::UNEXPLAINED;
 use groundhog_core::metrics::{CUSTODY_STALL, STEADY_LATENCY};
 use groundhog_core::plan::Crypto;
 use std::cmp::Reverse;
@@ -138,9 +139,10 @@ pub(crate) fn describe_size(totals: &Totals) -> String {
     format!("{simulated} of {up_to}{}, {}", counted(totals.nodes, "node"), counted(totals.events, "event"))
 }
 
-/// The two most frequent causes of loss, with their counts.
+/// The two most frequent known causes of loss, with their counts.
 fn main_causes(totals: &Totals) -> String {
     let mut causes = Vec::from_iter(overview::undelivered(totals));
+    causes.retain(|(cause, _)| *cause != UNEXPLAINED);
     causes.sort_by_key(|(_, messages)| Reverse(*messages));
     Vec::from_iter(causes.iter().take(2).map(|(cause, messages)| format!("{cause} {}", count(*messages))))
         .join(", ")

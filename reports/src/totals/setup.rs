@@ -2,6 +2,7 @@
 
 use super::{FigureTotal, Totals};
 use groundhog_core::figures::{Shape, add_counts};
+use groundhog_core::ledger::loss::UNEXPLAINED;
 use groundhog_core::metrics::stored::account::OLDER_FIGURES;
 use groundhog_core::outcome::account::MessageAccount;
 use groundhog_core::plan::Adjustment;
@@ -80,7 +81,7 @@ impl Totals {
     pub(super) fn complete_account(&mut self) {
         if self.account.is_empty() {
             let mut losses = self.losses.clone();
-            losses.insert("unexplained", self.unexplained);
+            losses.insert(UNEXPLAINED, self.unexplained);
             self.account = MessageAccount::of_counts(self.intended, &losses, |id| {
                 match &self.figures.get(id)?.figure.shape {
                     Shape::Counts(counts) => Some(counts.clone()),

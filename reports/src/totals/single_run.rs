@@ -4,6 +4,7 @@ use super::setup::Setup;
 use super::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals, cut_id};
 use crate::format::hex;
 use groundhog_core::figures::{Figure, Shape};
+use groundhog_core::ledger::loss::UNEXPLAINED;
 use groundhog_core::metrics::effects::unmet_entries::unmet_entries;
 use groundhog_core::outcome::Outcome;
 use groundhog_core::plan::fault::{Fault, FaultKind};
@@ -11,9 +12,6 @@ use groundhog_core::plan::swarm::Level;
 use groundhog_core::plan::traffic;
 use groundhog_core::plan::{Adjustment, Plan};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The key in `Outcome::losses` for losses without a known cause.
-const UNEXPLAINED: &str = "unexplained";
 
 /// The length of the part of a fingerprint that is kept.
 const FINGERPRINT_PREFIX_BYTES: usize = 8;

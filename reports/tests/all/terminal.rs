@@ -96,6 +96,15 @@ fn losses_without_a_cause_are_reported() {
 }
 
 #[test]
+fn losses_without_a_cause_are_not_among_the_main_causes() {
+    let losses = BTreeMap::from([("refused", 60), ("unexplained", 30)]);
+    let outcome = Outcome { intended: 100, dispatched: 10, losses, ..passing_outcome(7) };
+    let text = run_summary(&sample_plan("a", 7), &outcome, Exit::Passed, OPTIONS);
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(text.contains("(most: refused 60), 30 not delivered, cause unknown"), "{text}");
+}
+
+#[test]
 fn colour_changes_nothing_but_colour() {
     let plan = sample_plan("a", 7);
     let outcome = failing_outcome(7);

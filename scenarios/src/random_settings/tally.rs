@@ -145,7 +145,7 @@ impl RandomTally {
         let mut failure = self.failed[invariant][&seed].clone();
         if let ShrinkResult::Case { path: Some(_), .. } = minimal {
             let found = failure.repeat.take().expect("a failing run has a repeat command");
-            failure = Failure::new(failure.exit, invariant, failure.saw).detail("first found", found);
+            failure = Failure::new(failure.exit, invariant, failure.saw).detail(Failure::ORIGINAL_RUN, found);
         }
         self.set_failure(seed, minimal.add_to(failure, /* is_new */ true));
     }

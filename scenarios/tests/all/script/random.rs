@@ -1,7 +1,7 @@
 //! The built-in protections are correct, so no random script may make them violate an invariant.
 
 use super::Scripted;
-use crate::common::{assert_exit, exit, groundhog, run_in_shell_at, stdout_json};
+use crate::common::{assert_exit, exit, groundhog, run_in_shell_at, stdout, stdout_json};
 
 fn assert_no_false_alarm(runs: u64) {
     let output = groundhog(&["random-settings", "--scripts", "--runs", &runs.to_string(), "--json"]);
@@ -60,4 +60,8 @@ fn a_failure_is_shrunk_and_saved() {
     let repeat = failure["repeat"].as_str().unwrap();
     assert!(repeat.ends_with(&path), "{repeat}");
     assert_exit(&run_in_shell_at(folder.0.path(), repeat), exit::FAILED, "registry/handled-once");
+    // A wrapped command cannot be pasted.
+    let text = stdout(&folder.command("random-settings registry --scripts --runs 2 --bug no-registry"));
+    let original = text.lines().find_map(|line| line.strip_prefix("  original run")).unwrap();
+    assert!(original.ends_with("--bug no-registry"), "{text}");
 }

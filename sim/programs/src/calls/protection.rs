@@ -52,7 +52,7 @@ const RULES: [(&str, &str); 6] = [
     ),
     (
         "calls/mail-order",
-        "A drain pass makes mail stale that is not due yet only for more mail that is valid and due.",
+        "A drain pass makes waiting mail stale only in order to admit a larger number of valid mails that are due.",
     ),
 ];
 
