@@ -118,10 +118,15 @@ impl ledger::EventReader for StreamsMonitor {
             *self.model.lacks_slot.at(node) = *lacks_slot;
         } else if let Some(pass) = value.downcast_ref() {
             match pass {
-                &DrainPass::Began { life, inbox_len, ref fetched, ref ahead } => {
+                &DrainPass::Began { life, inbox_len, early_cancellations, ref fetched, ref ahead } => {
                     let earlier_takes = self.model.custody.take_count(node);
-                    *self.model.latest_pass.at(node) =
-                        LatestPass { began: at, runs_in: Some(life), inbox_len, earlier_takes };
+                    *self.model.latest_pass.at(node) = LatestPass {
+                        began: at,
+                        runs_in: Some(life),
+                        inbox_len,
+                        earlier_takes,
+                        early_cancellations,
+                    };
                     self.model.fetched_mail.at(node).clone_from(fetched);
                     self.model.mail_ahead.at(node).clone_from(ahead);
                     // This pass may admit what the previous one has left.

@@ -130,6 +130,19 @@ fn one_failed_flush_loses_neither_mail_nor_a_long_message() {
 }
 
 #[test]
+fn cancelled_passes_excuse_no_pass_that_never_groups_its_mail() {
+    let text = format!(
+        "{HEAD}mail.drain_every_ms = 100\nmail.cancel_per_mille = 50\nscript = [\n\
+        {{ at_us = '10ms', do = 'process-crash', node = 1, down_us = '500ms' }},\n\
+        {{ at_us = '61ms', do = 'send', node = 2, to = 1, count = 40, every_us = '5ms' }},\n\
+        {{ at_us = '612ms', do = 'send', node = 2, to = 1, count = 40, every_us = '5ms' }}]"
+    );
+    let is_caught = |seed, bug| !outcome(&text, seed, bug).has_passed();
+    assert_eq!((0..20).find(|seed| is_caught(*seed, None)), None);
+    assert!((0..20).any(|seed| is_caught(seed, Some(Bug::DrainWaitsForEachMail))));
+}
+
+#[test]
 fn a_message_keeps_its_first_and_its_last_reason() {
     let script = "script = [\n\
         { at_us = '100ms', do = 'send', node = 0, to = 1, copies = 2 },\n\

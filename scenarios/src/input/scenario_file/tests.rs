@@ -240,7 +240,11 @@ fn assert_valid_plans(step: usize) {
             plan.check().expect(entry.name);
             generate_swarm(&scenario, seed).check().expect(entry.name);
         }
-        let mut settings = vec![setting("nodes", "1000")];
+        let count_key = match scenario.network.group_names().last() {
+            Some(group) if scenario.network.has_sized_groups() => format!("groups.{group}.nodes"),
+            _ => "nodes".to_owned(),
+        };
+        let mut settings = vec![setting(&count_key, "1000")];
         // This selects the large scenarios whose load comes from bursts instead of `[traffic]`.
         if scenario.seeds_per_thousand < 1_000 && !groundhog_core::plan::traffic::is_used(&scenario) {
             // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of

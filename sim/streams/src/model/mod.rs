@@ -60,6 +60,7 @@ pub(crate) enum DrainPass {
     Began {
         life: Life,
         inbox_len: usize,
+        early_cancellations: u32,
         fetched: Vec<Transaction>,
         ahead: Vec<(Transaction, WallMs)>,
     },
@@ -79,6 +80,9 @@ pub(crate) struct LatestPass {
     pub inbox_len: usize,
     /// The number of mails that the node's application had taken before it.
     pub earlier_takes: usize,
+    /// The passes of this boot that were cancelled before they had finished a dispatch, since one last dispatched mail and
+    /// ended.
+    pub early_cancellations: u32,
 }
 
 /// Why a drain pass has left a mail with its carriers.

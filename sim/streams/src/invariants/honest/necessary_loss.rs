@@ -6,7 +6,8 @@ pub(super) enum NecessaryLoss {
     Crash,
     /// Its admission or its take failed with a batch that had reached the disk, where a later boot may have found it.
     FailedBatch,
-    /// The caller gave up on its admission or its take, which the engine carries out anyway.
+    /// The caller gave up on its admission or its take, which the engine carries out anyway, or on the passes before the
+    /// one in which it was overtaken.
     Cancelled,
     /// It was admitted, and the application had no room for it.
     MailboxFull,

@@ -3,7 +3,8 @@
 //! A window must follow every authentic transaction, so that makes the transaction stale. An order that the
 //! protection chose does not count: a lane must keep its originals in order, and a drain pass the mail that it fetched.
 //! Nor does it count if a pass was still working on the mail, or had left it waiting, although the node had room for it. A pass may give up
-//! mail that is held ahead of the clock only for more mail that is due, which is a loss of its own.
+//! mail that is held ahead of the clock only for more mail that is due, which is a loss of its own. An application that keeps
+//! cancelling its passes gets its mail one at a time, and so accepts that direct messages overtake the rest.
 
 use super::NecessaryLoss;
 use crate::invariants::prelude::*;
@@ -12,6 +13,9 @@ use crate::model::reference_custody::{CUSTODY_MAX, RecordState};
 use crate::model::stored_records::WINDOW_SLOTS;
 use crate::model::{LatestPass, Wait};
 use std::cell::LazyCell;
+
+/// After this many passes were cancelled before a dispatch, direct messages need not wait for the next ones.
+const TOLERATED_CANCELLATIONS: u32 = 2;
 
 /// The highest sequences of one stream that have arrived at one node.
 #[derive(Default)]
@@ -37,6 +41,8 @@ struct Arrivals {
     /// Whether it exceeded the byte quota. Smaller mail need not wait for it then.
     was_too_large: bool,
     is_outnumbered: bool,
+    /// Whether it was overtaken in a pass that followed too many cancelled ones.
+    follows_cancellations: bool,
 }
 
 #[derive(Default)]
@@ -121,8 +127,11 @@ impl Overtaking {
                     endangered.by_mail.entry(now.transaction()).or_default().push(number);
                 }
                 None if !is_running => {}
-                None if *has_room => self.pass_over(node, number, now),
-                None => overtaken.had_no_room = true,
+                None if !*has_room => overtaken.had_no_room = true,
+                None if pass.early_cancellations >= TOLERATED_CANCELLATIONS => {
+                    overtaken.follows_cancellations = true
+                }
+                None => self.pass_over(node, number, now),
             }
         }
     }
@@ -225,6 +234,9 @@ impl Overtaking {
         }
         if arrivals.is_outnumbered {
             return Some(NecessaryLoss::Outnumbered);
+        }
+        if arrivals.follows_cancellations {
+            return Some(NecessaryLoss::Cancelled);
         }
         Some(if arrivals.had_no_room { NecessaryLoss::NoRoom } else { NecessaryLoss::Overtaken })
     }

@@ -24,6 +24,8 @@ enum Step {
     Abandon,
     Mail(MailStep),
     Fetch,
+    /// It is fetched after this many cancelled passes.
+    FetchAfter(u32),
     /// It is fetched while it is held ahead of the clock, with these mails that are due.
     FetchAheadOf(&'static [u8]),
     /// A mail arrives and gets this answer.
@@ -65,15 +67,18 @@ fn apply(ledger: &mut Ledger, step: Step) {
         DropAtMailbox => Observed::Link { node, life, event: LinkEvent::Dropped { message } },
         Abandon => Observed::AdmissionAbandoned { message, node, life, transaction },
         Mail(step) => Observed::Mail { message, node, life, transaction, step },
-        Fetch => {
+        Fetch => return apply(ledger, FetchAfter(0)),
+        FetchAfter(early_cancellations) => {
             let (fetched, ahead) = (vec![transaction], Vec::new());
-            return ledger.observe(RECEIVER, &DrainPass::Began { life, inbox_len: 1, fetched, ahead });
+            let began = DrainPass::Began { life, inbox_len: 1, early_cancellations, fetched, ahead };
+            return ledger.observe(RECEIVER, &began);
         }
         FetchAheadOf(due) => {
             let fetched = due.iter().copied().map(numbered).collect();
             let ahead = vec![(transaction, WallMs(u64::MAX))];
             let inbox_len = due.len() + 1;
-            return ledger.observe(RECEIVER, &DrainPass::Began { life, inbox_len, fetched, ahead });
+            let began = DrainPass::Began { life, inbox_len, early_cancellations: 0, fetched, ahead };
+            return ledger.observe(RECEIVER, &began);
         }
         AnswerMail(sequence, answer) => {
             apply(ledger, Arrive(sequence, INBOX));
@@ -203,6 +208,15 @@ fn fetched_mail_may_wait_only_for_room() {
 fn a_direct_message_may_overtake_only_mail_that_is_not_fetched_yet() {
     assert!(holds(&[Mail(HELD), Arrive(32, HONEST), Fetch, Refuse(INBOX, Stale), Mail(DELETED)]));
     assert!(!holds(&[Mail(HELD), Fetch, Arrive(32, HONEST), Refuse(INBOX, Stale), Mail(DELETED)]));
+}
+
+#[test]
+fn a_direct_message_may_overtake_fetched_mail_only_after_two_cancelled_passes() {
+    let after =
+        |passes, overtaking| holds(&[Mail(HELD), FetchAfter(passes), overtaking, Refuse(INBOX, Stale)]);
+    assert!(!after(1, Arrive(32, HONEST)));
+    assert!(after(2, Arrive(32, HONEST)));
+    assert!(!after(2, ADMIT_32));
 }
 
 #[test]

@@ -49,12 +49,14 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         auditor,
         undispatched: AtomicI32::new(0),
         is_cancelled: AtomicBool::new(false),
+        has_dispatched: AtomicBool::new(false),
         unanswered: Mutex::default(),
     };
     let period_ns = every_us.saturating_mul(1_000);
     if !process.plan.ending.fetches_at_boot {
         wait_for_pass(&process, period_ns).await;
     }
+    let mut early_cancellations = 0;
     loop {
         let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
         let has_mail = !mails.is_empty();
@@ -69,7 +71,9 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
                     ahead.extend(held_at(bytes).map(|held| (mail_id.transaction, held)));
                 }
             }
-            let began = DrainPass::Began { life: process.life, inbox_len: mails.len(), fetched, ahead };
+            let inbox_len = mails.len();
+            let began =
+                DrainPass::Began { life: process.life, inbox_len, early_cancellations, fetched, ahead };
             process.if_alive(|world| world.observe(node, &began));
         }
         let inbox =
@@ -81,6 +85,11 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
         let waiting =
             application.run_until_cancelled(process.drain_checked(inbox, &application, discard)).await;
         if has_mail {
+            match (&waiting, application.has_dispatched.swap(false, Ordering::Relaxed)) {
+                (None, false) => early_cancellations += 1,
+                (Some(_), true) => early_cancellations = 0,
+                _ => {}
+            }
             let end = waiting.map_or(DrainPass::Cancelled, |waiting| DrainPass::Ended { waiting });
             process.if_alive(|world| world.observe(node, &end));
             let undispatched = application.undispatched.load(Ordering::Relaxed);
@@ -116,6 +125,8 @@ struct MailApplication<'a> {
     undispatched: AtomicI32,
     /// Whether the pass is dropped when it next waits.
     is_cancelled: AtomicBool,
+    /// Whether the pass has finished a dispatch.
+    has_dispatched: AtomicBool,
     /// The mail whose admissions are in progress, oldest first.
     unanswered: Mutex<VecDeque<MailId>>,
 }
@@ -167,6 +178,7 @@ impl Application<MailId> for MailApplication<'_> {
             self.is_cancelled.store(true, Ordering::Relaxed);
             return pending().await;
         }
+        self.has_dispatched.store(true, Ordering::Relaxed);
         let Process { node, life, .. } = *self.process;
         let MailId { message, transaction } = *mail_id;
         self.process.if_alive(|world| {
