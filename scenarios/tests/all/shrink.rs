@@ -164,6 +164,8 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     let arguments =
         [&["shrink", "plan.json", "--for", "1h", "--out", "interrupted.json"], &invariant[..]].concat();
     let interrupt_after = |delay_ms: u64| {
+        // On a busy machine, the previous attempt may have saved a plan that it had no time to confirm.
+        let _ = std::fs::remove_file(folder.path().join("interrupted.json"));
         let mut shrink = command(&arguments)
             .current_dir(folder.path())
             .stdout(Stdio::piped())

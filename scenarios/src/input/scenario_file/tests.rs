@@ -255,6 +255,10 @@ fn assert_valid_plans(step: usize) {
             // It has only enough slots for one hub, as its file states.
             settings.push(setting("config.slots", "32"));
         }
+        if entry.name == "fleet" {
+            // Each of its six gateways needs a slot for a sixth of the kiosks.
+            settings.push(setting("config.slots", "256"));
+        }
         let large = read(entry.name, entry.text, &settings).expect(entry.name);
         generate(&large, 1).check().expect(entry.name);
         generate_swarm(&large, 1).check().expect(entry.name);
