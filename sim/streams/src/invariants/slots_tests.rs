@@ -3,7 +3,7 @@
 //! The receiver has three slots, and each origin starts one stream.
 
 use super::*;
-use crate::invariants::fake::{Ledger, RECEIVER, RETRANSMITTED, SENDER, short_lived};
+use crate::invariants::fake::{Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, short_lived};
 
 fn slot(index: u16) -> SlotIndex {
     serde_json::from_value(index.into()).expect("a slot is a number")
@@ -133,6 +133,26 @@ fn a_connection_gets_the_least_used_free_slot() {
         }
         let descriptions = ledger.finish();
         assert_eq!(descriptions.len(), expected_violations, "{streams:?}, {given_slots:?}: {descriptions:?}");
+    }
+}
+
+#[test]
+fn an_unanswered_arrival_may_move_a_spent_stream_off_its_slot() {
+    let later = WallMs(2 * SHORT_LIVED_SPENT_MS);
+    let transaction = |sequence| Transaction { expires: later, ..short_lived(0, RECEIVER, sequence) };
+    let slot_0 = Introducer::Slot(slot(0));
+    for (restarted_by, expected_violations) in [(Introducer::Inbox, 0), (slot_0, 1)] {
+        let mut ledger = ledger();
+        admit(&mut ledger, 0, slot_0);
+        ledger.arrived_through(RECEIVER, later, &transaction(2), RETRANSMITTED, restarted_by);
+        for advance in [transaction(3), transaction(4)] {
+            ledger.arrived_through(RECEIVER, later, &advance, RETRANSMITTED, restarted_by);
+            ledger.answered(RECEIVER, &advance, RETRANSMITTED, Answer::Verdict(VerdictKind::Advance));
+        }
+        let (node, life, peer) = (NodeId(RECEIVER), ledger.life(RECEIVER), NodeId(SENDER));
+        ledger.event(&Event::Seen(Observed::ConnectionAdmitted { node, life, peer, slot: slot(0) }));
+        ledger.arrived_through(RECEIVER, later, &transaction(5), RETRANSMITTED, slot_0);
+        assert_eq!(ledger.finish().len(), expected_violations, "restarted by {restarted_by}");
     }
 }
 

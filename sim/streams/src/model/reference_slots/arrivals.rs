@@ -194,6 +194,14 @@ impl ReferenceSlots {
     /// Records an admission to an existing stream, which may extend its lifetime.
     fn record_continuation(&mut self, stream: usize, arrival: &PendingArrival) {
         let arrival_spent = arrival.spent;
+        // If the stream seemed spent at this arrival, a pending arrival has either restarted or extended it.
+        // An abandoned one is never answered, so the doubt about the introducer must outlast this answer.
+        let state = &self.streams[stream];
+        if state.charge.is_some_and(|(_, spent)| spent < arrival.wall) {
+            let starters: Vec<Introducer> =
+                state.pending.iter().flat_map(PendingArrival::candidate_introducers).copied().collect();
+            starters.into_iter().for_each(|introducer| self.note_possible_start(stream, introducer));
+        }
         for introducer in self.streams[stream].possible_introducers.clone() {
             self.add_possible_charge(stream, introducer, arrival_spent);
         }
@@ -202,11 +210,8 @@ impl ReferenceSlots {
         let latest_spent = state.spent_answered_early.map_or(arrival_spent, |early| early.max(arrival_spent));
         state.spent_answered_early = if has_pending { Some(latest_spent) } else { None };
         let Some((_, spent)) = &mut state.charge else { return };
-        // If the stream seemed spent at this arrival, a pending arrival has either restarted or extended it.
-        // A restart may have changed its introducer, so the charge is then uncertain.
-        let is_certain = !has_pending || *spent >= arrival.wall;
         *spent = arrival_spent.max(*spent);
-        if state.possible_introducers.is_empty() && is_certain {
+        if state.possible_introducers.is_empty() {
             self.list_as_certain(stream);
             return;
         }
