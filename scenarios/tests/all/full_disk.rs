@@ -1,6 +1,7 @@
 //! A node whose disk is full serves again once the records on it have expired, and a run says what filled the disk.
 
-use crate::common::{groundhog_in, reports_violation, stdout};
+use crate::common::folder::Folder;
+use crate::common::{exit, groundhog_in, reports_violation, stdout};
 
 const OPEN_NEEDS_SPACE: &str = "--bug open-needs-space";
 const KEEPS_EXPIRED: &str = "--bug full-disk-keeps-expired";
@@ -217,4 +218,20 @@ fn a_record_that_was_unreadable_at_the_start_holds_its_space() {
     // The other record was readable, so keeping it is still a defect.
     let script = script.map(|entry| entry.replace("[1, 2]", "2"));
     assert!(reports_violation(&run(keys, &script, KEEPS_EXPIRED), "recovery/space"));
+}
+
+#[test]
+fn a_violation_during_the_retries_is_shrunk() {
+    let keys = "nodes = 3\nmachines = { disk_capacity_bytes = '96KiB', block_bytes = 4096 }";
+    let flood = "{ at_us = '1s', do = 'flood', node = 1, to = 0, count = 40, every_us = '10ms' }";
+    // Nothing is spent until the work has ended, so only a retry of this message can show the bug.
+    let script = format!("script = [{flood}, {}]", send(2, 2, 0));
+    let scenario = format!("format = 1\nname = 'case'\ncrypto = 'keyed-hash'\n{keys}\n{script}");
+    let folder = Folder::with("case.toml", scenario);
+    // A script's probes would show it too, but other plans have none.
+    let mut plan = folder.json("plan case.toml --seed 0");
+    plan["groundhog_ending"]["probes_recovery"] = false.into();
+    folder.write("plan.json", plan.to_string());
+    let text = folder.assert_prints(&format!("run plan.json {KEEPS_EXPIRED}"), exit::FAILED, "minimal case");
+    assert!(text.contains("FAILED recovery/space"), "{text}");
 }
