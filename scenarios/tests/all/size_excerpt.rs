@@ -5,6 +5,7 @@ use crate::common::folder::Folder;
 use crate::common::{groundhog_in, stdout, stdout_json};
 use crate::size_advice::{LOG, log};
 use crate::size_limits::limit;
+use crate::unchecked::slot_settings;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
@@ -55,10 +56,22 @@ fn size(folder: &Folder, options: &str) -> Value {
     folder.json(&format!("size {options} {LOG} --json --jobs 1"))
 }
 
+/// Like [`size`], whatever the exit code.
+fn try_size(folder: &Folder, options: &str) -> Value {
+    let line = format!("size {options} {LOG} --json --jobs 1");
+    stdout_json(&groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace())))
+}
+
 fn assert_advice_holds(seed: u64) {
-    let scenario = SCENARIOS[seed as usize % SCENARIOS.len()];
+    let mut scenario = SCENARIOS[seed as usize % SCENARIOS.len()].to_owned();
     let folder = generated_log(seed);
-    let table = size(&folder, scenario);
+    let mut table = try_size(&folder, &scenario);
+    // The needed floor may fit only beside fewer slots. That is the user's choice, so the remedy must work.
+    if let Some(reason) = table["failures"][0]["saw"].as_str().filter(|saw| saw.contains("would not fit")) {
+        scenario = format!("{scenario} {}", slot_settings(reason));
+        table = size(&folder, &scenario);
+    }
+    assert_eq!(table["exit_code"], SUCCESS, "seed {seed}: {table}");
     assert!(table["excerpt"].is_object(), "seed {seed}: {table}");
     assert!(
         table["answer"].as_str().unwrap().contains("the present limits lose messages"),
@@ -113,8 +126,7 @@ fn assert_advice_holds_on_a_slow_machine(seed: u64) {
     ][seed as usize % 5];
     let options = format!("{scenario} --set {slowness}");
     let folder = log_with_uploads(&mut ChaCha8Rng::seed_from_u64(seed));
-    let line = format!("size {options} {LOG} --json --jobs 1");
-    let table = stdout_json(&groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace())));
+    let table = try_size(&folder, &options);
     let alternatives = table["alternatives"].as_array().unwrap().iter().map(|other| &other["settings"]);
     println!("seed {seed}: {}, excerpt of {}", table["verdict"], table["excerpt"]["messages"]);
     // A load that no limit can carry gets no advice.

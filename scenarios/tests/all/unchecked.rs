@@ -98,7 +98,7 @@ fn steady_traffic_of_two_protections_can_be_compared() {
 }
 
 /// The options of the first remedy in `text` that sets the slots and the floor.
-fn slot_settings(text: &str) -> String {
+pub fn slot_settings(text: &str) -> String {
     let settings =
         text.split([' ', ',']).filter(|word| word.starts_with("config.slot") && word.contains('='));
     Vec::from_iter(settings.take(2).map(|setting| format!("--set {setting}"))).join(" ")
