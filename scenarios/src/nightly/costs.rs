@@ -48,6 +48,12 @@ impl Pace {
         items
     }
 
+    /// What remains of `time_left` after those of `items` that can finish in it.
+    pub fn spare_time(self, items: &[Item], time_left: Duration) -> Duration {
+        let fitting = items.iter().filter(|item| self.allows(item, time_left));
+        time_left.saturating_sub(self.time_for(fitting).unwrap_or_default())
+    }
+
     /// Whether to start `item`. A long item that would be stopped halfway wastes time that other work can
     /// use. If no event has been measured yet, every item is allowed.
     fn allows(self, item: &Item, time_left: Duration) -> bool {
@@ -93,5 +99,13 @@ mod tests {
         assert!(pace.allows(&week, Duration::from_secs(70)));
         assert!(!pace.allows(&week, Duration::from_secs(69)));
         assert!(pace.allows(&item("cheap", Some(1_000)), Duration::ZERO));
+    }
+
+    #[test]
+    fn time_is_set_aside_only_for_an_item_that_can_finish() {
+        let pace = Pace { time: Duration::from_secs(10), events: 1_000_000, jobs: 2 };
+        let week = [item("week", Some(7_000_000))];
+        let spare_s = |items, left_s| pace.spare_time(items, Duration::from_secs(left_s)).as_secs();
+        assert_eq!([spare_s(&week, 100), spare_s(&week, 69), spare_s(&[], 100)], [30, 69, 100]);
     }
 }

@@ -187,8 +187,10 @@ impl Worker<'_> {
         if let Some(estimate) = self.full_run_time(corpus_time, baselines_time, shared_time) {
             self.results.phases().full_run_time = Some(estimate);
         }
+        // The next phases may be of any length, but a scenario without a seed leaves the run incomplete.
         let time_for = |share: u32| {
-            let half_of_the_rest = self.deadline(SEEDS_END).saturating_duration_since(Instant::now()) / 2;
+            let time_left = self.deadline(SEEDS_END).saturating_duration_since(Instant::now());
+            let half_of_the_rest = self.pace().spare_time(&self.items_without_seed(), time_left) / 2;
             half_of_the_rest.min(self.time_limit * share / RUN_END)
         };
         if self.has_comparison_phase() {

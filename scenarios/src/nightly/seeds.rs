@@ -94,9 +94,15 @@ impl Worker<'_> {
     /// Puts the scenarios that have not finished any seed into the backlog, so that the next nightly run
     /// starts with them.
     pub fn record_scenarios_without_seed(&self) {
+        let names = self.items_without_seed().into_iter().map(|item| item.name).collect();
+        self.results.phases().backlog.set(FIRST_SEEDS, names);
+    }
+
+    /// The scenarios of this shard that have not finished any seed.
+    pub fn items_without_seed(&self) -> Vec<Item> {
         let mut items = self.first_seed_items();
         items.retain(|item| self.results.tally().by_target[item.target].totals.seeds == 0);
-        self.results.phases().backlog.set(FIRST_SEEDS, items.into_iter().map(|item| item.name).collect());
+        items
     }
 
     /// False for a seed that an earlier phase, or the attempt that this run resumes, has completed.
