@@ -65,6 +65,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         progress: &|_, _| {},
         defect: None,
         criterion: Criterion::VIOLATION,
+        needs_retries: None,
     };
     match shrink(plan, invariant, &mut runner, None) {
         Ok(shrunk) => Ok(Some(shrunk)),

@@ -9,6 +9,7 @@ use crate::runner::campaign::pool;
 use crate::runner::rule::Rule;
 use crate::runner::simulate::{RunSettings, run_options, simulate};
 use groundhog_core::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner};
+use groundhog_core::invariants::of_world::DELIVERS;
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::{Cut, Outcome, Violation};
 use groundhog_sim::plan::Plan;
@@ -39,6 +40,9 @@ pub struct CandidateRunner<'a> {
     /// One internal error from the candidate runs, if there was any. It does not end the search.
     pub defect: Option<String>,
     pub criterion: Criterion<'a>,
+    /// Whether the original plan fails only after its work, which its first failing run shows. Otherwise the
+    /// candidates run without retries, because a case that fails during its own work is easier to read.
+    pub needs_retries: Option<bool>,
 }
 
 /// What makes a candidate fail.
@@ -54,12 +58,21 @@ pub enum Criterion<'a> {
 impl Criterion<'_> {
     pub const VIOLATION: Self = Self::Violation { rule: None, excluded: None };
 
-    fn run(self, invariant: &str, plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
+    fn run(
+        self,
+        invariant: &str,
+        plan: &Plan,
+        run_settings: &RunSettings,
+        has_retries: bool,
+    ) -> Result<Outcome, RunError> {
         let Self::Other { name, holds } = self else {
             let mut options = run_options(run_settings, None);
-            options.ledger.invariants = InvariantSelection::Ids([invariant.to_owned()].into());
+            // A run retries its unserved routes only if it checks their delivery.
+            let ids = std::iter::once(invariant).chain(has_retries.then_some(DELIVERS.id));
+            options.ledger.invariants = InvariantSelection::Ids(ids.map(str::to_owned).collect());
             options.ledger.unhashed = run_settings.unhashed;
             let mut outcome = run(plan, options)?;
+            outcome.violations.retain(|violation| violation.invariant == invariant);
             if let Self::Violation { rule: Some(rule), .. } = self {
                 outcome.violations.retain(|violation| Rule::of(violation) == *rule);
             }
@@ -76,6 +89,10 @@ impl Criterion<'_> {
 }
 
 impl CandidateRunner<'_> {
+    fn has_retries(&self) -> bool {
+        self.needs_retries != Some(false)
+    }
+
     /// Runs one candidate. Returns `None` if time ran out.
     fn run_candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
@@ -85,7 +102,7 @@ impl CandidateRunner<'_> {
         let unhashed = !plan.protection.is_external();
         let max_polls = self.candidate_polls;
         let run_settings = RunSettings { max_polls, unhashed, ..RunSettings::stopped_by(&self.stop) };
-        let mut outcome = self.criterion.run(invariant, plan, &run_settings);
+        let mut outcome = self.criterion.run(invariant, plan, &run_settings, self.has_retries());
         if let (Criterion::Violation { excluded: Some(older), .. }, Ok(outcome)) =
             (self.criterion, &mut outcome)
             && !outcome.violations.is_empty()
@@ -139,7 +156,9 @@ impl Runner for CandidateRunner<'_> {
     /// Runs one plan with its fingerprint, even after the deadline.
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         let run_settings = RunSettings { max_polls: self.max_polls, ..RunSettings::default() };
-        let outcome = self.criterion.run(invariant, plan, &run_settings)?;
+        let outcome = self.criterion.run(invariant, plan, &run_settings, self.has_retries())?;
+        let first_failed_at = outcome.violations.iter().map(|violation| violation.at).min();
+        self.needs_retries = self.needs_retries.or(first_failed_at.map(|at| at > outcome.covered));
         // Bound later candidates by the size of this run, so that one that loops does not use up the time.
         let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
         self.candidate_polls = polls.min(self.max_polls);

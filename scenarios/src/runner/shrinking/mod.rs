@@ -157,6 +157,7 @@ pub fn shrink_with_grace(
         progress: &progress,
         defect: None,
         criterion,
+        needs_retries: None,
     };
     let (shrunk, reproduction) = run_with_watcher(grace, poll_stop, &|| on_forced_exit(&smallest()), || {
         run_search(plan, invariant, first_run, &mut runner)

@@ -72,6 +72,7 @@ fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_d
             progress: &|_, _| (),
             defect: None,
             criterion: Criterion::VIOLATION,
+            needs_retries: None,
         };
         let mut in_time = runner(Duration::from_secs(600));
         let found = in_time.first_broken("commit/release", &mut batch()).expect("there is time");

@@ -41,8 +41,8 @@ pub(crate) use retries::RefusalReport;
 use crate::cases::UNSERVED;
 use crate::figures::{Cell, Figure, Shape, add_row};
 use crate::invariants::findings::Findings;
-use crate::invariants::of_world::{DELIVERS, LASTING, READY, REST};
-use crate::invariants::{About, InvariantKind, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, View};
+use crate::invariants::of_world::{DELIVERS, READY, REST};
+use crate::invariants::{About, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT, View};
 use crate::ledger::subject::ViolationSubject;
 use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::Plan;
@@ -73,8 +73,6 @@ pub struct Liveness {
     pub recovery: nodes::Recovery,
     routes: routes::Routes,
     extra_messages: extra_messages::ExtraMessages,
-    /// Whether a selected invariant reads the retries. A shrinker selects only one, which must see the same run.
-    needs_retries: bool,
     retries: Option<retries::Retries>,
     rest: Option<rest::Rest>,
     probes: Option<probes::Probes>,
@@ -95,7 +93,6 @@ impl Liveness {
         let mut applicable = vec![READY];
         if plan.protection.vocabulary().invariants.contains(&DELIVERS) {
             applicable.push(DELIVERS);
-            liveness.needs_retries = LASTING.iter().any(|id| selection.takes(id, InvariantKind::Outcome));
         }
         if plan.ending.checks_rest {
             applicable.push(REST);
@@ -165,7 +162,7 @@ impl World {
             self.ledger.mute_sink();
         }
         // The fingerprint includes rest, and must not depend on the selected invariants.
-        if checks_rest || self.liveness.needs_retries {
+        if checks_rest || self.liveness.findings.contains_key(&DELIVERS.id) {
             self.begin_retries();
         } else {
             self.end.has_come = true;
