@@ -3,7 +3,7 @@
 //! The simulator preloads this C library into their processes.
 
 const HEADER: &str = "src/preload/preload.h";
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 10] = [
     "src/preload/clock/aliases.c",
     "src/preload/clock/frequency.c",
     "src/preload/clock/shared.c",
@@ -13,6 +13,7 @@ const SOURCES: [&str; 9] = [
     "src/preload/clock/waits.c",
     "src/preload/disk_errors/preload.c",
     "src/preload/random/preload.c",
+    "src/preload/writes/snapshot.c",
 ];
 
 fn main() {

@@ -30,6 +30,22 @@ fn a_program_may_refuse_or_exit_after_a_disk_error_but_not_accept() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn pwritev2_fails_like_any_other_write() {
+    let program = include_str!("full_disk.py").replace(
+        r#"os.write(log, f"\n{key}\n".encode())"#,
+        r#"os.pwritev(log, [f"\n{key}\n".encode()], -1, os.RWF_APPEND)"#,
+    );
+    assert!(program.contains("pwritev"));
+    let project = Project::new().with_file("few.toml", SCENARIO).with_file("full_disk.py", &program);
+    project.assert_run(
+        "exec --scenario few.toml --seeds 2 --no-shrink --set disks.errors=3 -- python3 full_disk.py accepts",
+        exit::FAILED,
+        "fails with EIO",
+    );
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_retry_is_a_duplicate_only_if_the_failed_write_can_have_landed() {
     let scenario = "format = 1\nname = 'one'\nnodes = 2\nload.bursts = 0\nguarantee.restarts = 'forget'\n\
         script = [{ at_us = '10ms', do = 'send', node = 0, to = 1, count = 6, every_us = '20ms' },\n\

@@ -27,6 +27,13 @@ fn safe_uses_pass() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn a_buffer_may_change_while_it_is_written() {
+    let project = Project::new().with_file("changing_buffer.py", include_str!("changing_buffer.py"));
+    project.assert_run("exec --seed 0 --no-shrink -- python3 changing_buffer.py", exit::SUCCESS, "PASSED");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn unsafe_uses_fail_and_name_the_call() {
     let project = project();
     for (mode, cause) in [

@@ -18,6 +18,7 @@
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -90,6 +91,12 @@ struct shared {
     struct entry entries[ENTRY_COUNT];
 };
 
+/* The memory that holds a copy of a write's data. It is all zeros if there is none. */
+struct snapshot {
+    long mapping;
+    size_t size;
+};
+
 #define NEVER ((struct deadline){0})
 
 /* The function that this library's `name` replaces. */
@@ -141,5 +148,10 @@ bool fire_timers(void);
 /* random/preload.c */
 ssize_t fill_randomly(char *buffer, size_t length, unsigned flags);
 bool is_seeded_device(int descriptor);
+
+/* writes/snapshot.c */
+const struct iovec *snapshot_parts(struct snapshot *snapshot, int descriptor, const struct iovec *parts, int count);
+const void *snapshot_bytes(struct snapshot *snapshot, int descriptor, const void *bytes, size_t size);
+void drop_snapshot(struct snapshot *snapshot);
 
 #pragma GCC visibility pop

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
 
 /* The offset by which `trace/flushes.rs` recognises that call. */
 #define FAILED_FLUSH_OFFSET 0x67726f756e64
@@ -81,14 +80,23 @@ static bool fails(int descriptor, bool is_flush) {
         if (!next_##name) {                                                                                            \
             find_##name();                                                                                             \
         }                                                                                                              \
+        struct snapshot snapshot __attribute__((cleanup(drop_snapshot))) = {0};                                        \
         return next_##name arguments;                                                                                  \
     }
 
-MAY_FAIL(ssize_t, write, false, (int fd, const void *bytes, size_t size), (fd, bytes, size))
-MAY_FAIL(ssize_t, pwrite, false, (int fd, const void *bytes, size_t size, off_t at), (fd, bytes, size, at))
-MAY_FAIL(ssize_t, pwrite64, false, (int fd, const void *bytes, size_t size, off64_t at), (fd, bytes, size, at))
-MAY_FAIL(ssize_t, writev, false, (int fd, const struct iovec *parts, int count), (fd, parts, count))
-MAY_FAIL(ssize_t, pwritev, false, (int fd, const struct iovec *parts, int count, off_t at), (fd, parts, count, at))
-MAY_FAIL(ssize_t, pwritev64, false, (int fd, const struct iovec *parts, int count, off64_t at), (fd, parts, count, at))
+/* The data to write, which no other thread can change any more. */
+#define BYTES snapshot_bytes(&snapshot, fd, bytes, size)
+#define PARTS snapshot_parts(&snapshot, fd, parts, count)
+
+MAY_FAIL(ssize_t, write, false, (int fd, const void *bytes, size_t size), (fd, BYTES, size))
+MAY_FAIL(ssize_t, pwrite, false, (int fd, const void *bytes, size_t size, off_t at), (fd, BYTES, size, at))
+MAY_FAIL(ssize_t, pwrite64, false, (int fd, const void *bytes, size_t size, off64_t at), (fd, BYTES, size, at))
+MAY_FAIL(ssize_t, writev, false, (int fd, const struct iovec *parts, int count), (fd, PARTS, count))
+MAY_FAIL(ssize_t, pwritev, false, (int fd, const struct iovec *parts, int count, off_t at), (fd, PARTS, count, at))
+MAY_FAIL(ssize_t, pwritev64, false, (int fd, const struct iovec *parts, int count, off64_t at), (fd, PARTS, count, at))
+MAY_FAIL(ssize_t, pwritev2, false, (int fd, const struct iovec *parts, int count, off_t at, int flags),
+         (fd, PARTS, count, at, flags))
+MAY_FAIL(ssize_t, pwritev64v2, false, (int fd, const struct iovec *parts, int count, off64_t at, int flags),
+         (fd, PARTS, count, at, flags))
 MAY_FAIL(int, fsync, true, (int fd), (fd))
 MAY_FAIL(int, fdatasync, true, (int fd), (fd))
