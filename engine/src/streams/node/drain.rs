@@ -24,6 +24,7 @@ use crate::streams::{AdmitError, Admitting, Arrival, Refusal, spent};
 use crate::units::{Sequence, WallMs};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// How often a group is staged. A full disk may have space for single mails, but never for the group.
 const GROUP_ATTEMPTS: u32 = 2;
@@ -34,6 +35,10 @@ const MOST_CANCELLED_GROUPS: u32 = 2;
 /// If not all mail fits into custody, the group leaves this many entries free. The application can then take mail
 /// before the pass finds custody full.
 const CUSTODY_RESERVE: usize = 16;
+
+/// The most time for which one pass gives way in total. Any origin can cause a pause, which delays the mail and the
+/// waiting lanes of all other origins.
+const PAUSE_BUDGET: Duration = Duration::from_millis(100);
 
 /// What a drain pass does after trying to admit a mail.
 enum Disposition {
@@ -62,7 +67,7 @@ enum Turn<Tag> {
 }
 
 struct Group<'a> {
-    _gate: ClosedGate<'a>,
+    gate: ClosedGate<'a>,
     fits_custody: bool,
     attempts_left: u32,
 }
@@ -82,6 +87,7 @@ pub(super) struct DrainPass<'a, Tag, A, D> {
     /// The admitted mail that is not dispatched yet.
     admitted: VecDeque<(DueMail<Tag>, VerdictKind)>,
     has_dispatched: bool,
+    pause_left: Duration,
 }
 
 /// After a cancellation, the next pass delivers the mail.
@@ -112,6 +118,7 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
             failed_batches: 0,
             admitted: VecDeque::new(),
             has_dispatched: false,
+            pause_left: PAUSE_BUDGET,
         }
     }
 
@@ -183,6 +190,10 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
                 self.end_group().await;
             }
             let Some(mail) = self.next_mail(origin, fetched.take()) else { return };
+            if self.must_give_way(&mail) {
+                self.postpone(mail).await;
+                continue;
+            }
             // A limit decides which mail comes next, and is certain only once it is durable.
             let meets_limit = self.stage(mail);
             if (meets_limit || self.group.is_none()) && !self.settle().await {
@@ -201,6 +212,27 @@ impl<'a, Tag, A: Application<Tag>, D: FnMut(Tag)> DrainPass<'a, Tag, A, D> {
             self.backlog(origin).insert(mail);
         }
         if self.are_all_paused { None } else { self.backlog(origin).next() }
+    }
+
+    /// Without a group the gate is open, so a pause would let direct messages overtake the remaining mail.
+    fn must_give_way(&self, mail: &DueMail<Tag>) -> bool {
+        self.group.is_some()
+            && !self.pause_left.is_zero()
+            && self.node.mail_gate.endangers_lane((mail.origin(), mail.sequence()))
+            && self.node.can_move_window(&mail.message)
+    }
+
+    /// Returns `mail` to the backlog, and either settles the staged mail or, if there is none, gives way. Staged mail comes
+    /// first, because a direct message could make it stale if its batch failed.
+    async fn postpone(&mut self, mail: DueMail<Tag>) {
+        let position = (mail.origin(), mail.sequence());
+        self.backlog(mail.origin()).due.push_front(mail);
+        if self.staged.is_empty() {
+            let group = self.group.as_ref().expect("only a group gives way");
+            self.pause_left = group.gate.give_way(&self.node.streams.host, position, self.pause_left).await;
+        } else {
+            self.settle().await;
+        }
     }
 
     /// Starts the admission of a mail, and returns whether it meets a limit.
@@ -296,7 +328,7 @@ impl Node {
         let held = self.streams.read(|tables| tables.custody().unspent_len(now))?;
         Some(Group {
             fits_custody: held + claims.len() <= limit,
-            _gate: self.mail_gate.close(claims.into_iter()),
+            gate: self.mail_gate.close(claims.into_iter()),
             attempts_left: GROUP_ATTEMPTS,
         })
     }

@@ -17,6 +17,7 @@
 //! A frame's *tag* is the transport's own data about it. *Releasing* the tag returns it to the transport,
 //! once the node has finished with the frame.
 
+use super::mail_gate::Lag;
 use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
 use crate::bugs::Bug;
 use crate::identity::Did;
@@ -33,6 +34,7 @@ use bytes::Bytes;
 use futures_util::future::{Either, OptionFuture, join, select};
 use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Mutex;
 use std::task::{Poll, Waker};
 
@@ -58,6 +60,7 @@ impl Node {
     ) {
         let backlog = Mutex::new(Backlog {
             submitted: VecDeque::new(),
+            unreleased: 0,
             closed: false,
             reassembled_lengths: VecDeque::new(),
             paused: None,
@@ -81,11 +84,13 @@ struct Lane<'a, T: Transport, A> {
 struct Backlog<Tag> {
     /// Boxed, so that an idle lane does not keep a large buffer.
     submitted: VecDeque<Box<Submitted<Tag>>>,
+    /// The number of those, and of the one that the second stage is working on.
+    unreleased: u32,
     /// Whether the first stage has ended, so that nothing more will be submitted.
     closed: bool,
     /// The lengths of the reassembled messages that are submitted and not yet released, oldest first.
     reassembled_lengths: VecDeque<usize>,
-    /// The first stage, while it waits for one of those to be released.
+    /// The first stage, while it waits for a message to be released.
     paused: Option<Waker>,
 }
 
@@ -120,13 +125,14 @@ fn is_split_by_relay(message: &Verified) -> bool {
 impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     /// The first stage. Frames that need no admission are released at once.
     async fn submit_frames(&self) {
-        while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
+        let mut lag = None;
+        while let Some(Frame { bytes, route, mut tag }) = self.receive(&mut lag).await {
             self.node.free_expired_chunks();
             match self.unpack(bytes, route, &mut tag).await {
                 Ok(Some(candidate)) => {
                     OptionFuture::from(self.node.streams.host.charge_admission()).await;
                     if candidate.message.transaction().destination == self.node.streams.config.account {
-                        self.node.mail_gate.pass(candidate.message.transaction()).await;
+                        self.node.mail_gate.pass(candidate.message.transaction(), &mut lag).await;
                     }
                     self.submit(candidate, tag);
                 }
@@ -138,6 +144,30 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             }
         }
         locked(&self.backlog).closed = true;
+    }
+
+    /// Waits for the next frame, and ends `lag` if the lane has caught up. A transport can withhold frames until earlier
+    /// ones are released, so a wait proves nothing before then.
+    async fn receive(&self, lag: &mut Option<Box<Lag<'_>>>) -> Option<Frame<T::Tag>> {
+        let mut frame = pin!(self.transport.receive());
+        poll_fn(|context| {
+            let poll = frame.as_mut().poll(context);
+            lag.take_if(|lag| match poll {
+                Poll::Ready(_) => !lag.outlasts_frame(),
+                Poll::Pending => self.is_all_released(context.waker()),
+            });
+            poll
+        })
+        .await
+    }
+
+    /// If not, the next release wakes `waker`.
+    fn is_all_released(&self, waker: &Waker) -> bool {
+        let mut backlog = locked(&self.backlog);
+        if backlog.unreleased > 0 {
+            backlog.paused = Some(waker.clone());
+        }
+        backlog.unreleased == 0
     }
 
     /// Decodes, verifies and routes a frame. Returns `None` if it was forwarded, or is a chunk that completes
@@ -328,6 +358,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             backlog.reassembled_lengths.push_back(submitted.message.payload().encoded().len());
         }
         backlog.submitted.push_back(submitted);
+        backlog.unreleased += 1;
     }
 
     /// The second stage. It ends when the backlog is closed and empty.
@@ -337,6 +368,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             self.dispatch_if_admitted(&mut submitted).await;
             self.transport.release(submitted.tag);
             let mut backlog = locked(&self.backlog);
+            backlog.unreleased -= 1;
             if is_reassembled {
                 backlog.reassembled_lengths.pop_front();
             }

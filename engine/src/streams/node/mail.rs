@@ -36,7 +36,9 @@ impl Node {
     ///
     /// Call it as soon as the node has opened, and then periodically. A direct message moves its origin's window, which
     /// then refuses mail that is 32 sequences behind. One message is enough if the origin has restarted or has sent
-    /// that much mail. While this call admits mail, such a message waits in its lane.
+    /// that much mail. While this call admits mail, such a message waits in its lane. If later mail would make the
+    /// waiting message stale, the call first pauses to let the lane catch up, for at most 100 ms in total. Each pause
+    /// also costs one more batch.
     ///
     /// Mail that fits into custody shares its batches, and is dispatched once all of it is durable. After a failed
     /// write, the mail is tried again. At a limit, the stream waits for the next call. If custody is full, all new mail

@@ -51,7 +51,7 @@ impl Pass {
     }
 }
 
-async fn boot(machine: &Arc<TestMachine>, quota: Option<QuotaConfig>) -> Node {
+pub(super) async fn boot(machine: &Arc<TestMachine>, quota: Option<QuotaConfig>) -> Node {
     machine.crash();
     machine.set_wall(NOW);
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
@@ -69,7 +69,7 @@ fn held_mail(origin: &Signer, sequence: u64, at: WallMs, network: NetworkId) -> 
     Mail::new(digest, bytes, ())
 }
 
-fn mail(sequence: u64) -> Mail<()> {
+pub(super) fn mail(sequence: u64) -> Mail<()> {
     held_mail(&signer(1, 2), sequence, NOW, NETWORK)
 }
 
@@ -77,16 +77,16 @@ fn mail_ahead(sequence: u64) -> Mail<()> {
     held_mail(&signer(1, 2), sequence, AHEAD, NETWORK)
 }
 
-fn forged_mail(sequence: u64, at: WallMs) -> Mail<()> {
+pub(super) fn forged_mail(sequence: u64, at: WallMs) -> Mail<()> {
     held_mail(&signer(1, 2), sequence, at, NetworkId(!NETWORK.0))
 }
 
-fn other_mail(sequence: u64) -> Mail<()> {
+pub(super) fn other_mail(sequence: u64) -> Mail<()> {
     held_mail(&signer(7, 8), sequence, NOW, NETWORK)
 }
 
 /// Returns the sequences that one pass dispatches.
-async fn drain(node: &Node, inbox: impl IntoIterator<Item = Mail<()>>) -> Vec<u64> {
+pub(super) async fn drain(node: &Node, inbox: impl IntoIterator<Item = Mail<()>>) -> Vec<u64> {
     let pass = Pass::default();
     node.drain_inbox(Vec::from_iter(inbox), &pass, |()| panic!("mail is discarded")).await;
     pass.dispatched.into_inner().unwrap()
@@ -198,7 +198,7 @@ async fn a_message_that_is_a_window_ahead_waits_until_the_mail_is_durable() {
     let machine = TestMachine::new();
     let node = boot(&machine, None).await;
     let is_stopped = |origin: &Signer, sequence| {
-        node.mail_gate.pass(&fixtures::transaction(origin, sequence, 0)).now_or_never().is_none()
+        node.mail_gate.pass(&fixtures::transaction(origin, sequence, 0), &mut None).now_or_never().is_none()
     };
     let mut pass = Box::pin(drain(&node, [mail(0), mail(1)]));
     assert!((&mut pass).now_or_never().is_none());

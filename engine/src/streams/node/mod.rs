@@ -13,6 +13,8 @@ mod drain;
 mod lane;
 mod mail;
 mod mail_gate;
+#[cfg(test)]
+mod mail_gate_tests;
 mod mail_order;
 #[cfg(test)]
 mod mail_order_tests;
