@@ -71,8 +71,10 @@ impl Monitor for StallEnds {
         } else if answer.admits() {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             findings.checked();
+            // Setting the clock back does not bring back an entry that has expired.
+            let highest_clock = now.lifespans.latest(*node);
             let certainly_held =
-                now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
+                now.custody.of_node(*node).filter(|delivery| delivery.is_held(highest_clock)).count();
             // Mail that is in custody already needs no further room.
             if !current.is_held(current.wall)
                 && certainly_held >= now.plan.config.options.custody_entries.get()

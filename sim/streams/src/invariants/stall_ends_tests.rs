@@ -108,6 +108,25 @@ fn a_stall_ends_when_the_earliest_mail_is_spent() {
 }
 
 #[test]
+fn setting_the_clock_back_does_not_return_spent_mail_to_custody() {
+    let spent_ms = spent(&mail(1, 1_000)).0;
+    // Only the first mail is ever spent, so custody has room for at most one more.
+    for (highest_ms, later_mails, expected) in [(spent_ms + 1, 1, 0), (spent_ms + 1, 2, 1), (spent_ms, 1, 1)]
+    {
+        let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
+        let advance = Answer::Verdict(VerdictKind::Advance);
+        for sequence in 1..=64 {
+            deliver(&mut ledger, 0, &mail(sequence, if sequence == 1 { 1_000 } else { 2_000 }), advance);
+        }
+        deliver(&mut ledger, highest_ms, &mail(2, 2_000), advance);
+        for index in 0..later_mails {
+            deliver(&mut ledger, 0, &mail(EXTRA_SEQUENCE + index, 2_000), advance);
+        }
+        assert_eq!(ledger.finish().len(), expected, "{highest_ms} {later_mails}");
+    }
+}
+
+#[test]
 fn a_lost_record_ends_a_stall_at_the_next_boot() {
     let refusal = Answer::Refused(CUSTODY_FULL);
     let admission = Answer::Verdict(VerdictKind::First);
